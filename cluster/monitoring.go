@@ -34,7 +34,8 @@ func (n *Node) snapshot() *monitor.Snapshot {
 		Disk: fromRaft(n.replica, (*consensus.Replica).Disk), LogBytes: fromRaft(n.replica, (*consensus.Replica).Stats).LogBytes,
 		StorageFull: n.storageFull.Load(), Diverged: n.digests.Held(), Scrub: n.scrubber.Stats(),
 		BackupAhead: backups.Ahead, BackupForked: backups.Forked, BackupWrongKey: backups.WrongKey,
-		BackupOverdue: n.backups.Overdue(), Unpurged: backups.Unpurged, Unexpired: backups.Unexpired, ClientsFull: conns.Full, MaxClients: conns.Max,
+		BackupTooSmall: backups.TooSmall,
+		BackupOverdue:  n.backups.Overdue(), Unpurged: backups.Unpurged, Unexpired: backups.Unexpired, ClientsFull: conns.Full, MaxClients: conns.Max,
 	}
 	if last, known := n.lastSpace.Load().(space); known {
 		s.FreeBytes, s.MinFreeBytes = last.free, n.disks.minFree(last.total)

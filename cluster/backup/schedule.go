@@ -96,6 +96,8 @@ type Status struct {
 	Unpurged string
 	// Unexpired explains why the last removal of expired backups has failed, or is empty.
 	Unexpired string
+	// TooSmall describes the problem if the backup directory cannot hold the schedule, or is empty.
+	TooSmall string
 }
 
 // Schedule writes archives when they are due. Create one with [Start]. Its own times come from the
@@ -304,6 +306,7 @@ func (s *Schedule) poll(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	defer func() { s.setSettled(!more && s.due.IsZero()) }()
+	s.checkSpace(l)
 	growing := s.removeAbandoned(ctx, &s.uploads, unfinished, l.now, s.cfg.Every)
 	if growing {
 		s.changed = time.Now()

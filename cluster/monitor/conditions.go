@@ -163,6 +163,13 @@ var conditions = []rule{
 		More:    "reference/backup.md#when-deleted-data-is-gone",
 	}, false, expiryFails},
 	{condition.Kind{
+		Name:    "backup-space",
+		Help:    "The backup directory cannot hold all archives that the schedule keeps.",
+		Follows: "When the directory is full, backups fail until old archives expire.",
+		Do:      "df -h DIRECTORY   # add space, raise backup-every, or lower backup-keep",
+		More:    "backup.md#space",
+	}, false, backupSpace},
+	{condition.Kind{
 		Name:    "purge-behind",
 		Help:    "Archives still contain agents that were purged.",
 		Follows: "A restore from one of these archives brings the agents back.",

@@ -53,6 +53,7 @@ var triggers = map[string]struct {
 	"log-long":          {func(s *monitor.Snapshot) { s.LogBytes = 3 << 30 }, "n1", "its log has 3072 MiB"},
 	"backup-expiry":     {func(s *monitor.Snapshot) { s.Unexpired = "it cannot remove" }, "n1", "cannot remove"},
 	"purge-behind":      {func(s *monitor.Snapshot) { s.Unpurged = "1 archives still have agents" }, "n1", "1 archives"},
+	"backup-space":      {func(s *monitor.Snapshot) { s.BackupTooSmall = "needs 9 MB" }, "n1", "needs 9 MB"},
 	"backup-ahead":      {func(s *monitor.Snapshot) { s.BackupAhead = "1 archive has a date in the future" }, "n1", "in the future"},
 	"backup-forked":     {func(s *monitor.Snapshot) { s.BackupForked = "the history has forked" }, "n1", "has forked"},
 	"backup-key":        {func(s *monitor.Snapshot) { s.BackupWrongKey = "this node lacks the key" }, "n1", "lacks the key"},

@@ -181,6 +181,7 @@ func backupOld(s *Snapshot) []condition.Finding    { return s.findingIf(s.Backup
 func backupAhead(s *Snapshot) []condition.Finding  { return s.findingIf(s.BackupAhead) }
 func backupForked(s *Snapshot) []condition.Finding { return s.findingIf(s.BackupForked) }
 func backupKey(s *Snapshot) []condition.Finding    { return s.findingIf(s.BackupWrongKey) }
+func backupSpace(s *Snapshot) []condition.Finding  { return s.findingIf(s.BackupTooSmall) }
 func expiryFails(s *Snapshot) []condition.Finding  { return s.findingIf(s.Unexpired) }
 func purgeBehind(s *Snapshot) []condition.Finding  { return s.findingIf(s.Unpurged) }
 

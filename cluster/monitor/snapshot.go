@@ -83,6 +83,8 @@ type Snapshot struct {
 	BackupForked string
 	// BackupWrongKey describes the problem if the node lacks the key of the backup location.
 	BackupWrongKey string
+	// BackupTooSmall describes a backup directory that cannot hold its schedule.
+	BackupTooSmall string
 	// Unpurged explains why archives still contain purged agents.
 	Unpurged string
 	// Unexpired explains why expired backups are not removed.
