@@ -90,6 +90,11 @@ func (f *filler) fill(agents int) {
 	}
 	f.now = f.now.Add(time.Hour) // advance the clock, or the nodes would treat every agent's head version as recent and verify it
 	f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
+	f.settle()
+}
+
+// settle flushes the store, and waits until its compactions have ended.
+func (f *filler) settle() {
 	cmdtest.NoError(f.t, f.m.Flush())
 	for merges := int64(-1); ; time.Sleep(time.Duration(f.saves) * time.Microsecond) {
 		m, err := f.m.Metrics()
