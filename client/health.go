@@ -53,8 +53,20 @@ func (c *Client) listHealth(ctx context.Context, req *hawserv1.ListHealthRequest
 // whole namespace). The cluster examines the cadence of saves, the growth and repetition of states,
 // effects and metrics. Agents without findings are omitted.
 func (c *Client) Findings(ctx context.Context, prefix string) iter.Seq2[hawser.AgentFindings, error] {
+	return c.findings(ctx, prefix, false)
+}
+
+// ActiveFindings is like [Client.Findings], but skips the agents that have no owner, no anomalous
+// metrics and no version from the last hour. It is much faster if most agents are idle. Nodes of
+// 0.8.0 and earlier skip no agent.
+func (c *Client) ActiveFindings(ctx context.Context, prefix string) iter.Seq2[hawser.AgentFindings, error] {
+	return c.findings(ctx, prefix, true)
+}
+
+func (c *Client) findings(ctx context.Context, prefix string, onlyActive bool) iter.Seq2[hawser.AgentFindings, error] {
 	return list(readOptions{}, func(limit uint32, token string) ([]hawser.AgentFindings, string, error) {
-		resp, err := c.listFindings(ctx, &hawserv1.ListFindingsRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token}, prefix)
+		req := &hawserv1.ListFindingsRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token, OnlyActive: onlyActive}
+		resp, err := c.listFindings(ctx, req, prefix)
 		return convert(resp.GetAgents(), wire.FindingsFromProto), resp.GetNextPageToken(), err
 	})
 }

@@ -116,7 +116,10 @@ type forkOptions struct {
 	version uint64 // 0 for the head
 }
 
-type retentionOptions struct{ dryRun bool }
+type retentionOptions struct {
+	dryRun    bool
+	onCounted func(Pruning)
+}
 
 type readOptions struct {
 	deletedVersion uint64 // with isDeleted; 0 for the newest version

@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// dryRunTime is the extra time that a dry run gets to count all versions of a large cluster.
+// dryRunTime is the extra time for one page of a dry run. Nodes of 0.8.0 and earlier count all
+// versions in one page.
 const dryRunTime = time.Minute
 
 // Pruning counts what a retention policy would remove.
@@ -43,8 +44,8 @@ type EffectiveRetention struct {
 // SetRetention sets the retention rules for the agents in the client's namespace whose names start
 // with the segments of prefix, or for all of them if prefix is empty. The policy with the longest
 // matching prefix applies. Zero rules keep everything. Versions that the rules do not keep are
-// removed permanently, in the background. To preview the effect, use [DryRun], which may take up to
-// a minute longer.
+// removed permanently, in the background. To preview the effect, use [DryRun], which reads all
+// versions under prefix. The client's timeout then applies to each page of agents, plus a minute.
 //
 // The last call wins. The client retries a call whose response was lost, and the retry can
 // overwrite a concurrent change by another client.
@@ -80,17 +81,56 @@ func (c *Client) setRetention(ctx context.Context, op, prefix string, rules *haw
 		return Pruning{}, err
 	}
 	req := &hawserv1.SetRetentionRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Rules: rules, DryRun: o.dryRun}
+	if o.dryRun {
+		return c.tryRetention(ctx, op, req, o.onCounted)
+	}
 	cl := c.change(op, prefix)
 	cl.risk.creates = true
-	if o.dryRun {
-		cl = c.read(op, prefix, readOptions{})
-		cl.workTime = dryRunTime
+	resp, err := hawserv1.NewStateClient(cl).SetRetention(ctx, req)
+	return Pruning{PausedUntil: optionalTime(resp.GetPausedUntil())}, err
+}
+
+// tryRetention adds up the pages of a dry run. onCounted may be nil.
+func (c *Client) tryRetention(ctx context.Context, op string, req *hawserv1.SetRetentionRequest, onCounted func(Pruning)) (Pruning, error) {
+	var total Pruning
+	req.Paged = true
+	for {
+		resp, err := c.tryRetentionPage(ctx, op, req)
+		if err != nil {
+			return Pruning{}, err
+		}
+		if !resp.GetPaged() { // an older node has counted all agents
+			total = Pruning{}
+		}
+		total.Agents += resp.GetAgents()
+		total.Versions += resp.GetVersions()
+		total.Bytes += int64(resp.GetBytes())
+		total.PausedUntil = optionalTime(resp.GetPausedUntil())
+		req.PageToken = resp.GetNextPageToken()
+		if req.GetPageToken() == "" {
+			return total, nil
+		}
+		if onCounted != nil {
+			onCounted(total)
+		}
 	}
+}
+
+func (c *Client) tryRetentionPage(ctx context.Context, op string, req *hawserv1.SetRetentionRequest) (*hawserv1.SetRetentionResponse, error) {
+	cl := c.read(op, req.GetPrefix(), readOptions{})
+	cl.workTime = dryRunTime
 	budget, cancel := budgetOf(ctx, c.timeout(0)+cl.workTime)
 	defer cancel()
-	resp, err := hawserv1.NewStateClient(cl).SetRetention(budget, req) //nolint:contextcheck // budget derives from ctx
-	return Pruning{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Bytes: int64(resp.GetBytes()), PausedUntil: optionalTime(resp.GetPausedUntil())}, err
+	return hawserv1.NewStateClient(cl).SetRetention(budget, req) //nolint:contextcheck // budget derives from ctx
 }
+
+// Counted reports the progress of a [DryRun] of a retention policy. After each page of agents except
+// the last, the call passes the totals so far to report.
+func Counted(report func(Pruning)) RetentionOption { return counted(report) }
+
+type counted func(Pruning)
+
+func (f counted) applyRetention(o *retentionOptions) { o.onCounted = f }
 
 // Retention returns the rules that apply to the agents under prefix, or to the namespace if prefix
 // is empty. It also returns all policies of the namespace.

@@ -68,6 +68,8 @@ type progress struct {
 	maybeExecuted bool
 	// responded is set if a node has responded to an attempt.
 	responded bool
+	// isNodeSlow is set if the latest attempt that was sent timed out at a node that answers probes.
+	isNodeSlow bool
 	// stalled is set if an attempt to upload a state timed out.
 	stalled bool
 	// reconnected is set if an attempt failed on a connection that the client has replaced.
@@ -220,6 +222,9 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	v := classify(err, at.peer.Addr != nil && !at.unfinished)
 	code := hawser.CodeOf(v.err)
 	cl.maybeExecuted = cl.maybeExecuted || met && v.executed && cl.kind != readOnly
+	if isTimeout := code == hawser.CodeDeadline || budget.Err() != nil; met || !isTimeout {
+		cl.isNodeSlow = isTimeout && time.Since(e.lastReceived()) < 2*probeInterval
+	}
 	cl.permit.late = code == hawser.CodeOverloaded && !isAgentRateLimit(v.err)
 	if took >= cl.order.timeout-responseMargin {
 		e.timeout.Missed(cl.order.timeout)
@@ -383,6 +388,8 @@ func (cl *call) result(ctx context.Context) error {
 	if foreign, _ := cl.conn.router.foreignEndpoints(); len(foreign) > 0 {
 		code = hawser.CodeUnavailable // the endpoints of the client's own cluster do not respond
 		msg += "; skipped endpoints of another cluster: " + strings.Join(foreign, ", ")
+	} else if !cl.responded && cl.isNodeSlow {
+		cause = fmt.Errorf("%w: %w", wire.ErrSlowNode, cause)
 	} else if !cl.responded && code == hawser.CodeUnavailable {
 		msg = "no node answers; is the cluster running? The call was " + msg
 	}

@@ -127,7 +127,11 @@ func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSu
 	if err != nil {
 		return nil, err
 	}
-	if rec.Journal != 0 {
+	isAsking, err := w.journals.HasAsking(rec)
+	if err != nil {
+		return nil, err
+	}
+	if isAsking {
 		if found, err = w.effects(id, owner); err != nil {
 			return nil, err
 		}

@@ -32,6 +32,8 @@ const (
 	// findingsPageTimeout ends a page early, after the current agent. Otherwise a page of agents
 	// with thousands of effects would take longer than a client waits.
 	findingsPageTimeout = 100 * time.Millisecond
+	// activeTime is the time after its last save for which an agent without an owner counts as active.
+	activeTime = time.Hour
 )
 
 // ListHealth implements hawserv1.HealthServer.
@@ -114,12 +116,12 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 			return nil, err
 		}
 		limit := min(pageLimit(r.GetLimit()), maxFindingsPage)
-		found, err := findingCandidates(q.View, namespace, q.node.Access.Parts(ctx, namespace, prefix), after, limit, r.GetOnlyMetrics())
+		found, last, err := findingCandidates(q, r, namespace, q.node.Access.Parts(ctx, namespace, prefix), after, limit)
 		if err != nil {
 			return nil, err
 		}
-		if len(found) == limit {
-			resp.NextPageToken = list.token(found[limit-1])
+		if last != "" {
+			resp.NextPageToken = list.token(last)
 		}
 		begun := time.Now()
 		for i, name := range found {
@@ -138,27 +140,58 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 	})
 }
 
-// findingCandidates returns the next agent names to examine. It includes agents with anomalous
-// metrics, which need not have a version, and all other agents unless onlyMetrics is set.
-func findingCandidates(view *fsm.View, namespace string, parts []string, after string, limit int, onlyMetrics bool) (names []string, err error) {
-	last := ""
-	if !onlyMetrics {
-		all, err := visibleAgents(view, namespace, parts, after, limit)
+// findingCandidates returns the next agent names to examine: those with anomalous metrics, which need
+// not have a version, and the other agents that r selects. The next page continues after last, which is
+// empty on the last page.
+func findingCandidates(q reader, r *hawserv1.ListFindingsRequest, namespace string, parts []string, after string, limit int) (names []string, last string, err error) {
+	switch {
+	case r.GetOnlyMetrics():
+	case r.GetOnlyActive():
+		names, last, err = activeAgents(q.View, namespace, parts, after, q.node.Now().Add(-activeTime))
+	default:
+		names, last, err = agentNames(q.View, namespace, parts, after, limit)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	anomalous, err := mergeLists(parts, limit, func(part string) ([]string, error) {
+		return metric.AnomalousAgents(q.Tx(), namespace, part, after, last, limit, q.State.Time)
+	}, func(name string) string { return name })
+	if err != nil {
+		return nil, "", err
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(append(names, anomalous...))))
+	if len(names) >= limit {
+		return names[:limit], names[limit-1], nil
+	}
+	return names, last, nil
+}
+
+// agentNames returns the names of the next limit agents, and the last name if more may follow.
+func agentNames(view *fsm.View, namespace string, parts []string, after string, limit int) (names []string, last string, err error) {
+	all, err := visibleAgents(view, namespace, parts, after, limit)
+	for _, a := range all {
+		names = append(names, a.ID.Name)
+	}
+	if len(names) == limit {
+		last = names[limit-1]
+	}
+	return names, last, err
+}
+
+// activeAgents is like [fsm.View.ActiveAgents], but combines the results for all name prefixes in parts.
+func activeAgents(view *fsm.View, namespace string, parts []string, after string, since time.Time) (names []string, last string, err error) {
+	for _, part := range parts {
+		found, end, err := view.ActiveAgents(namespace, part, after, since, maxFindingsPage)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
-		for _, a := range all {
-			names = append(names, a.ID.Name)
-		}
-		if len(names) == limit {
-			last = names[limit-1]
+		names = append(names, found...)
+		if end != "" && (last == "" || end < last) {
+			last = end
 		}
 	}
-	odd, err := mergeLists(parts, limit, func(part string) ([]string, error) {
-		return metric.AnomalousAgents(view.Tx(), namespace, part, after, last, limit, view.State.Time)
-	}, func(name string) string { return name })
-	names = slices.Compact(slices.Sorted(slices.Values(append(names, odd...))))
-	return names[:min(len(names), limit)], err
+	return slices.DeleteFunc(names, func(name string) bool { return last != "" && name > last }), last, nil
 }
 
 // addFindings examines an agent and adds its findings, if any, to resp.

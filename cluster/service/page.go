@@ -55,6 +55,7 @@ const (
 	pageDecisions
 	pageUndone
 	pageNewestDecisions
+	pageRetention
 )
 
 const (

@@ -25,7 +25,7 @@ func (s *Service) SetRetention(ctx context.Context, r *hawserv1.SetRetentionRequ
 		return nil, err
 	}
 	if r.GetDryRun() {
-		return s.tryRetention(ctx, policy)
+		return s.tryRetention(ctx, r, policy)
 	}
 	return execute(ctx, s, r, "retention", policy.Prefix, policy, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.SetRetentionResponse {
 		return &hawserv1.SetRetentionResponse{Header: h, PausedUntil: pausedUntil(s.backend.Load().Machine.Info())}
@@ -59,21 +59,36 @@ func policyOf(r *hawserv1.SetRetentionRequest) (*history.SetRetention, error) {
 	return policy, nil
 }
 
+// A page of a dry run ends after dryRunPageAgents agents that would lose versions, or after
+// dryRunPageTime.
+const (
+	dryRunPageAgents = 2000
+	dryRunPageTime   = time.Second
+)
+
 // tryRetention performs a dry run, and totals the data that policy would remove now.
-func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention) (*hawserv1.SetRetentionResponse, error) {
+func (s *Service) tryRetention(ctx context.Context, r *hawserv1.SetRetentionRequest, policy *history.SetRetention) (*hawserv1.SetRetentionResponse, error) {
 	return query(ctx, s, nil, func(q reader) (*hawserv1.SetRetentionResponse, error) {
 		now, err := s.backend.Load().presentTime(ctx) // the view's time is that of the last write
 		if err != nil {
 			return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "retention", Key: policy.Prefix, Msg: "cannot get the cluster's time", Err: err}
 		}
-		resp := &hawserv1.SetRetentionResponse{Header: q.header, PausedUntil: pausedUntil(q.Info())}
+		list := page{kind: pageRetention, generation: q.Info().Generation, scope: policy.Namespace + "\x00" + policy.Prefix}
 		var after hawser.AgentID
+		if after.Name, err = list.parse(r.GetPageToken()); err != nil {
+			return nil, err
+		}
+		if after.Name != "" {
+			after.Namespace = policy.Namespace
+		}
+		resp := &hawserv1.SetRetentionResponse{Header: q.header, PausedUntil: pausedUntil(q.Info()), Paged: r.GetPaged()}
+		begun := time.Now()
 		for more := true; more; {
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
 			var items []history.Prunable
-			items, after, more, err = q.PruneDryRun(policy.Namespace, policy.Prefix, policy.Rules, after, 0, now)
+			items, after, more, err = q.PruneDryRun(policy.Namespace, policy.Prefix, policy.Rules, after, dryRunPageAgents/2, now)
 			if err != nil {
 				return nil, err
 			}
@@ -81,6 +96,13 @@ func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention
 				resp.Agents++
 				resp.Versions += item.Versions
 				resp.Bytes += item.Bytes
+			}
+			isFull := resp.GetAgents() >= dryRunPageAgents || time.Since(begun) >= dryRunPageTime
+			// The token contains a name, so it must belong to an agent that the caller may see.
+			isVisible := policy.Prefix == "" || strings.HasPrefix(after.Name, policy.Prefix+"/")
+			if more && r.GetPaged() && isFull && isVisible {
+				resp.NextPageToken = list.token(after.Name)
+				break
 			}
 		}
 		return resp, nil

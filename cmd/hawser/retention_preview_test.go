@@ -5,6 +5,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -13,7 +14,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -35,6 +39,35 @@ func TestRetention_DryRunUsesThePresentTime(t *testing.T) {
 			if resp.GetAgents() != 1 {
 				t.Errorf("node %d would remove %d agents, want 1", i, resp.GetAgents())
 			}
+		}
+	})
+}
+
+// Claim: the pages of a dry run add up.
+func TestRetention_DryRunInPages(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const agents = 2100
+		c := simtest.StartCluster(t, 1).Client()
+		simtest.AwaitLevel(t, c)
+		save := func(name string, times int) error {
+			a := c.Agent(name)
+			for range times {
+				if _, err := a.Save(t.Context(), []byte("same")); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		cmdtest.NoError(t, async.Each(agents, 100, func(i int) error { return save(fmt.Sprint("many/", i), 2) }))
+		pages := 1
+		got, err := c.SetRetention(t.Context(), "many", hawser.Retention{KeepLast: 1}, client.DryRun(), client.Counted(func(client.Pruning) { pages++ }))
+		cmdtest.NoError(t, err)
+		if got.Agents != agents || got.Versions != agents {
+			t.Errorf("the dry run counts %d versions of %d agents, want %d of each", got.Versions, got.Agents, agents)
+		}
+		if pages < 2 {
+			t.Errorf("the dry run took %d page, want several", pages)
 		}
 	})
 }

@@ -635,7 +635,11 @@ type ListFindingsRequest struct {
 	// If set, return only this agent's findings.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	// List only the findings of the "metrics" detector, and scan no other agents.
-	OnlyMetrics   bool `protobuf:"varint,6,opt,name=only_metrics,json=onlyMetrics,proto3" json:"only_metrics,omitempty"`
+	OnlyMetrics bool `protobuf:"varint,6,opt,name=only_metrics,json=onlyMetrics,proto3" json:"only_metrics,omitempty"`
+	// In a list, read the history only of agents that have an owner, anomalous metrics, or a version
+	// from the last hour. A page may then scan more agents than limit. Nodes of 0.8.0 and earlier
+	// ignore this field.
+	OnlyActive    bool `protobuf:"varint,7,opt,name=only_active,json=onlyActive,proto3" json:"only_active,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -708,6 +712,13 @@ func (x *ListFindingsRequest) GetName() string {
 func (x *ListFindingsRequest) GetOnlyMetrics() bool {
 	if x != nil {
 		return x.OnlyMetrics
+	}
+	return false
+}
+
+func (x *ListFindingsRequest) GetOnlyActive() bool {
+	if x != nil {
+		return x.OnlyActive
 	}
 	return false
 }
@@ -1613,7 +1624,7 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"\fHealthResult\x12+\n" +
 	"\x03age\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12-\n" +
-	"\x04took\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\xb7\x01\n" +
+	"\x04took\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\xd8\x01\n" +
 	"\x13ListFindingsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -1621,7 +1632,9 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x04 \x01(\tR\tpageToken\x12\x12\n" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12!\n" +
-	"\fonly_metrics\x18\x06 \x01(\bR\vonlyMetrics\"\x9b\x01\n" +
+	"\fonly_metrics\x18\x06 \x01(\bR\vonlyMetrics\x12\x1f\n" +
+	"\vonly_active\x18\a \x01(\bR\n" +
+	"onlyActive\"\x9b\x01\n" +
 	"\x14ListFindingsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x120\n" +
 	"\x06agents\x18\x02 \x03(\v2\x18.hawser.v1.AgentFindingsR\x06agents\x12&\n" +

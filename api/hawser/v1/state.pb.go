@@ -3959,7 +3959,11 @@ type SetRetentionRequest struct {
 	// version.
 	Rules *RetentionRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
 	// Report what would be removed, without changing anything.
-	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Lets a dry run return after a part of the agents. Repeat the request with each next_page_token,
+	// and add up the responses.
+	Paged         bool   `protobuf:"varint,5,opt,name=paged,proto3" json:"paged,omitempty"`
+	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4022,6 +4026,20 @@ func (x *SetRetentionRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *SetRetentionRequest) GetPaged() bool {
+	if x != nil {
+		return x.Paged
+	}
+	return false
+}
+
+func (x *SetRetentionRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 type SetRetentionResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4032,7 +4050,11 @@ type SetRetentionResponse struct {
 	Bytes    uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Set while retention is paused after a restore. The policy removes nothing before this time,
 	// unless retention is resumed earlier.
-	PausedUntil   *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=paused_until,json=pausedUntil,proto3" json:"paused_until,omitempty"`
+	PausedUntil *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=paused_until,json=pausedUntil,proto3" json:"paused_until,omitempty"`
+	// Set if the counts cover only the requested page. Nodes of 0.8.0 and earlier count all agents.
+	Paged bool `protobuf:"varint,6,opt,name=paged,proto3" json:"paged,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,7,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4100,6 +4122,20 @@ func (x *SetRetentionResponse) GetPausedUntil() *timestamppb.Timestamp {
 		return x.PausedUntil
 	}
 	return nil
+}
+
+func (x *SetRetentionResponse) GetPaged() bool {
+	if x != nil {
+		return x.Paged
+	}
+	return false
+}
+
+func (x *SetRetentionResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 type RetentionRequest struct {
@@ -4642,18 +4678,23 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x0fRetentionPolicy\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12/\n" +
-	"\x05rules\x18\x03 \x01(\v2\x19.hawser.v1.RetentionRulesR\x05rules\"\x95\x01\n" +
+	"\x05rules\x18\x03 \x01(\v2\x19.hawser.v1.RetentionRulesR\x05rules\"\xca\x01\n" +
 	"\x13SetRetentionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12/\n" +
 	"\x05rules\x18\x03 \x01(\v2\x19.hawser.v1.RetentionRulesR\x05rules\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xca\x01\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05paged\x18\x05 \x01(\bR\x05paged\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\"\x88\x02\n" +
 	"\x14SetRetentionResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x1a\n" +
 	"\bversions\x18\x03 \x01(\x04R\bversions\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12=\n" +
-	"\fpaused_until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vpausedUntil\"t\n" +
+	"\fpaused_until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vpausedUntil\x12\x14\n" +
+	"\x05paged\x18\x06 \x01(\bR\x05paged\x12&\n" +
+	"\x0fnext_page_token\x18\a \x01(\tR\rnextPageToken\"t\n" +
 	"\x10RetentionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12*\n" +

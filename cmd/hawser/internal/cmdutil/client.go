@@ -28,6 +28,18 @@ func Online(do Action) cli.ActionFunc {
 	}
 }
 
+// OnlineWorking is like [Online] for a call to which the client grants extra time for the node's work.
+// The call has a deadline of its own only if the user has set --timeout.
+func OnlineWorking(do Action) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		return WithoutTimeout(c, func(conn *client.Client) error {
+			ctx, cancel := TransferContext(c)
+			defer cancel()
+			return do(ctx, c, conn)
+		})
+	}
+}
+
 // WithClient calls f with a client for --endpoints and a context limited by --timeout.
 func WithClient(c *cli.Context, f func(context.Context, *client.Client) error) error {
 	return WithCalls(c, "", func(conn *client.Client, call Caller) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // withCause prefixes the error of a call that no node executed with its cause: the connection
@@ -135,6 +136,8 @@ func Explain(err error, endpoints []string) error {
 		return WithHint(err, "set --%s or HAWSER_TOKEN_FILE to your token file; an administrator can create a token: hawser token create NAME", FlagTokenFile)
 	case errors.Is(err, hawser.ErrWrongCluster):
 		return WithHint(err, "--endpoints or HAWSER_ENDPOINTS contains nodes of another cluster; remove them, or select a cluster with --cluster or HAWSER_CLUSTER")
+	case errors.Is(err, wire.ErrSlowNode):
+		return WithHint(err, "increase --%s to wait longer; \"hawser cluster status\" shows whether the cluster has a leader", FlagTimeout)
 	case errors.Is(err, hawser.ErrUnavailable) && isNodeWaiting(err):
 		return err // a node has responded, and the error explains what it is waiting for
 	case errors.Is(err, hawser.ErrUnavailable) && hawser.ReasonOf(err) == hawser.ReasonFeatureLevel:

@@ -40,6 +40,8 @@ const (
 	maxSaveRate      = 20
 	savesWindow      = time.Second
 	maxCountedAgents = 100_000
+	// In a cluster with more than manyAgents agents, the doctor searches only active agents for anomalies.
+	manyAgents = 10_000
 	// healthSamples is the number of healthy owners per namespace that the doctor samples to verify
 	// that the leader has their health reports.
 	healthSamples = 3
@@ -440,7 +442,11 @@ func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error
 }
 
 func (s *agentScan) checkAnomalies(ctx context.Context, conn *client.Client) error {
-	for f, err := range conn.Findings(ctx, "") {
+	findings := conn.Findings
+	if s.agents > manyAgents {
+		findings = conn.ActiveFindings
+	}
+	for f, err := range findings(ctx, "") {
 		if err != nil {
 			return err
 		}

@@ -43,6 +43,8 @@ type agentScan struct {
 	firstTimeout, timeout time.Duration
 	// level is the feature level of the cluster.
 	level uint32
+	// agents is the number of agents in the cluster.
+	agents uint64
 	// hasAllTokens is true if the tokens of all identities were checked. Only checkTokens sets it.
 	hasAllTokens bool
 	// undoneChecks counts the namespaces whose undone transactions were checked.
@@ -72,6 +74,7 @@ func (e *report) scanAgents(c *cli.Context) {
 	}
 	cfg, err := cmdutil.ClientConfig(c, addresses)
 	s := &agentScan{cfg: cfg, now: e.now(), level: newestStatus(e.replies).FeatureLevel, counts: map[[2]string]int{}}
+	s.agents = newestStatus(e.replies).Agents
 	s.firstTimeout = e.timeout
 	s.timeout = e.timeout
 	if !c.IsSet(flagPatience) && len(e.serving()) > 0 {

@@ -26,7 +26,7 @@ independent version.
 
 Example:
    hawser state impact researcher-7@1`,
-		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+		Action: cmdutil.OnlineWorking(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			ref, err := cmdutil.ParseVersionRef(c, c.Args().First())
 			if err != nil {
 				return err

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -82,9 +83,13 @@ Examples:
 			&cli.BoolFlag{Name: "remove", Usage: "remove the policy, so that the next wider policy applies"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would be removed, without changing anything"},
 		},
-		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			return runRetentionSet(ctx, env, c, conn)
-		}),
+		Action: func(c *cli.Context) error {
+			connect := cmdutil.WithClient
+			if c.Bool(cmdutil.FlagDryRun) {
+				connect = cmdutil.WithStreamingClient // --timeout applies to each page
+			}
+			return connect(c, func(ctx context.Context, conn *client.Client) error { return runRetentionSet(ctx, env, c, conn) })
+		},
 	}
 }
 
@@ -119,7 +124,7 @@ func runRetentionSet(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn
 	}
 	var options []client.RetentionOption
 	if c.Bool(cmdutil.FlagDryRun) {
-		options = append(options, client.DryRun())
+		options = append(options, client.DryRun(), countProgress(env))
 	}
 	var change client.Pruning
 	done := "set"
@@ -139,6 +144,17 @@ func runRetentionSet(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn
 		return env.Result(c, jsonview.OfPruning(change, false), "%s; %s\n", done, cmdutil.RetentionPauseText(change.PausedUntil))
 	}
 	return env.Result(c, jsonview.OfPruning(change, false), "%s; versions that are no longer retained are removed in the background\n", done)
+}
+
+// countProgress prints the progress of a dry run every two seconds.
+func countProgress(env *cmdutil.Env) client.RetentionOption {
+	notified := time.Now()
+	return client.Counted(func(p client.Pruning) {
+		if time.Since(notified) >= 2*time.Second {
+			notified = time.Now()
+			cmdutil.Notef(env.Stderr, "hawser: still counting; found %s of %s so far\n", cmdutil.Plural(p.Versions, "version"), cmdutil.Plural(p.Agents, "agent"))
+		}
+	})
 }
 
 // retentionRules returns the retention rules from the flags. It requires exactly one of: some
