@@ -139,6 +139,12 @@ class ServeTurn(Turn[S]):
     def _is_full(self) -> bool:
         return len(self._consumed) >= MAX_CONSUMED
 
+    def _receives_at_once(self) -> bool:
+        """Report whether :meth:`receive` needs neither a request nor a wait for the voter."""
+        own = self.agent
+        is_known = isinstance(own, _DueAgent) and own._first_unread(own._taken) is not None
+        return self._is_full() or (is_known and not self._voter)
+
 
 class _DueAgent(Owned):
     """An owned agent that reads the messages of its grant without a request."""
@@ -171,9 +177,9 @@ class _DueAgent(Owned):
         ]
         return version
 
-    def _first_unread(self) -> Message | None:
-        """Return the oldest known message that is not an answer."""
-        return next((message for message in self._unread if ANSWERS not in message.labels), None)
+    def _first_unread(self, after: int = 0) -> Message | None:
+        """Return the oldest known message after a number that is not an answer."""
+        return next((m for m in self._unread if m.number > after and ANSWERS not in m.labels), None)
 
     async def _read_first(self) -> Message | None:
         """Read the inbox up to its oldest message that is not an answer, and return it."""

@@ -659,7 +659,9 @@ class AsyncServeTurn(AsyncTurn[S]):
 
         See :meth:`ServeTurn.receive`.
         """
-        return None if self.sync._is_full() else await super().receive(timeout=timeout or 0)
+        if self.sync._receives_at_once():  # another thread would only add a delay
+            return self.sync.receive(timeout=timeout)
+        return await super().receive(timeout=timeout or 0)
 
 
 class AsyncWatch:
