@@ -72,15 +72,15 @@ def last_payloads(agent):
     return [message.json() for message in agent._inbox(CAPACITY, 0)]
 
 
-def count_refusals(monkeypatch):
-    refusals, pause = collections.Counter(), full_inbox.InboxWait.pause
+def count_waits(monkeypatch):
+    waits, join = collections.Counter(), full_inbox.FullInboxes.join
 
-    def counted(wait, refusal):
-        refusals[wait._own.name] += 1
-        return pause(wait, refusal)
+    def counted(inboxes, save, *args, **options):
+        join(inboxes, save, *args, **options)
+        waits[save._own.name] += 1
 
-    monkeypatch.setattr(full_inbox.InboxWait, "pause", counted)
-    return refusals
+    monkeypatch.setattr(full_inbox.FullInboxes, "join", counted)
+    return waits
 
 
 @pytest.mark.parametrize("is_async", [False, True], ids=["threads", "asyncio"])
@@ -121,12 +121,12 @@ def test_a_waiting_save_frees_its_slot_and_keeps_its_result(hawser, agent, caplo
 def test_beyond_the_allowance_a_save_waits_for_a_foreign_recipient(hawser, agent, monkeypatch):
     monkeypatch.setattr(worker, "MAX_ASKING", 1)
     monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
-    refusals = count_refusals(monkeypatch)
+    waits = count_waits(monkeypatch)
     hub = hawser.agent(agent.name + "-hub")
     fill(hawser, hub.name)
     crew = Crew(hawser, agent.name, hub.name)
     with serving(hawser, agent.name, crew.step, concurrency=1):
-        until(lambda: len(refusals) >= 2 and min(refusals.values()) >= 3)
+        until(lambda: len(waits) >= 2 and waits.total() >= 4)
         assert len(crew.steps) == 2
         drain(hub, 2 * SENDERS)
         until(crew.is_done)
@@ -162,12 +162,30 @@ def test_beyond_the_allowance_a_save_yields_to_a_served_recipient(
     assert len(caplog.messages) == 1
 
 
+def test_the_saves_for_one_inbox_share_one_backoff(hawser, agent, monkeypatch):
+    """No pause ends in time, so only the success of another save can cause an attempt."""
+    monkeypatch.setattr(full_inbox, "with_jitter", lambda *_, **__: 10 * TTL)
+    waits, inboxes, init = count_waits(monkeypatch), [], full_inbox.FullInboxes.__init__
+    monkeypatch.setattr(
+        full_inbox.FullInboxes, "__init__", lambda *args: inboxes.append(args[0]) or init(*args)
+    )
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+    with serving(hawser, agent.name, crew.step):
+        until(lambda: len(waits) == SENDERS)
+        drain(hub, 2 * SENDERS)
+        inboxes[0].found_space((hub.name,))
+        until(crew.is_done)
+    assert set(waits.values()) == {1}
+
+
 def test_a_stop_ends_the_wait_without_a_failure(hawser, agent, monkeypatch, caplog):
-    refusals = count_refusals(monkeypatch)
+    waits = count_waits(monkeypatch)
     fill(hawser, agent.name + "-hub")
     crew = Crew(hawser, agent.name, agent.name + "-hub")
     with serving(hawser, agent.name, crew.step, grace=10 * TTL):
-        until(lambda: len(refusals) == SENDERS)
+        until(lambda: len(waits) == SENDERS)
     assert not any(sender.show().owner for sender in crew.senders)
     assert len(caplog.messages) == 1
 

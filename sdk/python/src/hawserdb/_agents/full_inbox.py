@@ -1,13 +1,22 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Lets a served save wait for space in an inbox, without blocking the inbox's own agent."""
+"""Lets a served save wait for space in an inbox, without blocking the inbox's own agent.
+
+A worker's saves for one inbox take turns. If each had its own backoff, hundreds of refused requests
+per second would take the CPU time that the recipient needs.
+"""
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import logging
+import math
+import threading
+import unicodedata
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .._base.errors import HawserError, Unavailable
@@ -18,41 +27,19 @@ from .._tasks.waits import Wait
 
 log = logging.getLogger("hawserdb")
 
-MIN_PAUSE, MAX_PAUSE = 0.25, 3.0  # seconds between two attempts of the save
-POLL = 0.25  # seconds between two checks for a free place, a stop, and the end of the claim
+MIN_PAUSE, MAX_PAUSE = 0.25, 3.0  # seconds between two attempts at an inbox that stays full
 # The min seconds for which a save keeps a slot that its recipient may need. Giving up at once
 # would repeat the steps as fast as the worker can run them.
 SLOT_TIME = 1.0
+GROWTH = 8  # consecutive successes after which one more save may be in flight
 LOG_INTERVAL = 60.0  # min seconds between two warnings of a worker
 
-
-class Slot(NamedTuple):
-    """The functions through which the runner of one claim uses its worker."""
-
-    free: Callable[[], contextlib.AbstractContextManager[object]]
-    """Frees the slot during a block. Raises Unavailable if too many steps have no slot."""
-    is_served: Callable[[str], bool]
-    """Reports whether an agent is under the worker's prefix."""
-    is_stopped: Callable[[], bool]
-    warning: FullInboxWarning
+# The recipient whose inbox is full. A node of 0.8.0 or older names none, so this may list several.
+Recipients = tuple[str, ...]
 
 
-class FullInboxWarning:
-    """Warns about full inboxes once for all agents of a worker."""
-
-    def __init__(self) -> None:
-        self._next_at = now()
-
-    def log(self, sender: str, recipients: Sequence[str]) -> None:
-        """Log that a save waits, unless the worker has done so recently."""
-        if now() >= self._next_at:
-            self._next_at = now() + LOG_INTERVAL
-            log.warning(
-                "the inbox of %s is full, so agent %r and other senders wait; "
-                "check that the recipient is running and keeps up",
-                " or ".join(map(repr, recipients)),
-                sender,
-            )
+def _names(full: Recipients) -> str:
+    return " or ".join(map(repr, full))
 
 
 class StepGivenUp(HawserError):
@@ -63,15 +50,157 @@ class StepGivenUp(HawserError):
     reason_code = "inbox_full"
 
 
+class Slot(NamedTuple):
+    """The parts of a worker that the runner of one claim uses."""
+
+    free: Callable[[], contextlib.AbstractContextManager[object]]
+    """Frees the slot during a block. Raises Unavailable if too many steps have no slot."""
+    is_stopped: Callable[[], bool]
+    inboxes: FullInboxes
+
+
+@dataclass
+class _Queue:
+    """The saves that wait for one inbox. The first may try again at ``next_at``."""
+
+    next_at: float
+    pause: float = MIN_PAUSE
+    turns: int = 0  # the saves that may try without a pause
+    successes: int = 0  # since the last refusal
+    saves: collections.deque[InboxWait] = field(default_factory=collections.deque)
+
+
+class FullInboxes:
+    """Gives the waiting saves of one worker their turns."""
+
+    def __init__(self, prefix: str) -> None:
+        self._prefix = prefix + "/"
+        self._lock = threading.Lock()  # guards the fields below
+        self._queues: dict[Recipients, _Queue] = {}  # none is empty
+        self._in_slots: dict[InboxWait, None] = {}  # the saves that still have slots, oldest first
+        self._logged_at = -math.inf
+
+    def is_served(self, agent: str) -> bool:
+        """Report whether an agent is under the worker's prefix."""
+        return (unicodedata.normalize("NFC", agent) + "/").startswith(self._prefix)
+
+    def warn(self, sender: str, full: Recipients) -> None:
+        """Log that a save waits, unless the worker has done so recently."""
+        with self._lock:
+            if now() - self._logged_at < LOG_INTERVAL:
+                return
+            self._logged_at = now()
+        log.warning(
+            "the inbox of %s is full, so agent %r and other senders wait; "
+            "check that the recipient is running and keeps up",
+            _names(full),
+            sender,
+        )
+
+    def first_full(self, recipients: Sequence[str]) -> Recipients:
+        """Return one of the recipients for whose inbox other saves wait, or none."""
+        return next(((name,) for name in recipients if (name,) in self._queues), ())
+
+    def join(self, save: InboxWait, full: Recipients, pause: float, *, is_refused: bool) -> None:
+        """Put a save last in an inbox's queue. A new queue begins with ``pause``."""
+        with self._lock:
+            queue = self._queues.setdefault(full, _Queue(now() + with_jitter(pause), pause))
+            queue.saves.append(save)
+            if is_refused:
+                queue.turns = queue.successes = 0
+
+    def time_to_turn(self, save: InboxWait, full: Recipients) -> float:
+        """Return the seconds until a save's turn, or infinity while another save is first."""
+        with self._lock:
+            queue = self._queues[full]
+            if queue.saves[0] is not save:
+                return math.inf
+            return 0 if queue.turns else queue.next_at - now()
+
+    def leave(self, save: InboxWait, full: Recipients) -> None:
+        """Remove a save from its queue. If its turn has come, that turn is used up."""
+        with self._lock:
+            queue = self._queues[full]
+            is_first = queue.saves[0] is save
+            queue.saves.remove(save)
+            if not queue.saves:
+                del self._queues[full]
+                return
+            if not is_first:
+                return
+            if queue.turns:
+                queue.turns -= 1
+            elif queue.next_at <= now():
+                queue.pause = min(2 * queue.pause, MAX_PAUSE)
+                queue.next_at = now() + with_jitter(queue.pause)
+            successor = queue.saves[0]
+        successor.wake()
+
+    def found_space(self, full: Recipients) -> None:
+        """Give the next save its turn at once, because the inbox has not refused a save."""
+        with self._lock:
+            queue = self._queues.get(full)
+            if not queue:
+                return
+            queue.successes += 1
+            queue.turns += 1 if queue.successes % GROWTH else 2
+            queue.next_at, queue.pause = now() + with_jitter(MIN_PAUSE), MIN_PAUSE
+            first = queue.saves[0]
+        first.wake()
+
+    def set_in_slot(self, save: InboxWait, *, has_slot: bool) -> None:
+        """Record whether a save waits for permission to free its slot."""
+        with self._lock:
+            if has_slot:
+                self._in_slots[save] = None
+            else:
+                self._in_slots.pop(save, None)
+
+    def offer_place(self) -> None:
+        """Let the oldest save that has a slot try to free it."""
+        with self._lock:
+            oldest = next(iter(self._in_slots), None)
+        if oldest:
+            oldest.wake()
+
+    def wake_all(self) -> None:
+        """Make all saves check whether the worker has stopped."""
+        with self._lock:
+            saves = [save for queue in self._queues.values() for save in queue.saves]
+        for save in saves:
+            save.wake()
+
+
 class InboxWait(contextlib.ExitStack):
     """The pauses between the attempts of one save. Leaving its block takes the slot back."""
 
     def __init__(self, own: Owned, slot: Slot, recipients: Sequence[str]) -> None:
         super().__init__()
         self._own, self._slot, self._recipients = own, slot, recipients
+        self._inboxes = slot.inboxes
+        self._full: Recipients = ()  # of the last wait
         self._pause = MIN_PAUSE
         self._has_slot = True
-        self._give_up_at: float | None = None
+        self._give_up_at = math.inf
+        self._wait = Wait()
+
+    def wake(self) -> None:
+        """Make the save check its conditions again. Any thread may call this method."""
+        self._wait.end()
+
+    def pass_turn(self) -> None:
+        """Record that the inbox for which the save has waited did not refuse its last attempt."""
+        if self._full:
+            self._inboxes.found_space(self._full)
+
+    async def let_others_go_first(self) -> None:
+        """Wait before the first attempt, if other saves already wait for one of the inboxes.
+
+        Otherwise new saves would take all the space. It raises the errors of :meth:`pause`.
+        """
+        others = [name for name in self._recipients if name != self._own.name]
+        if full := self._inboxes.first_full(others):
+            await self._queue_for(full, is_refused=False)
 
     async def pause(self, refusal: HawserError) -> None:
         """Wait before the next attempt.
@@ -81,31 +210,58 @@ class InboxWait(contextlib.ExitStack):
             OwnershipLost: The claim has ended.
             HawserError: The refusal, if the inbox is the agent's own, which no wait can empty.
         """
-        own = self._own
-        full = [refusal._recipient] if refusal._recipient else sorted(set(self._recipients))
-        if full == [own.name]:
+        full = (refusal._recipient,) if refusal._recipient else tuple(sorted({*self._recipients}))
+        if full == (self._own.name,):
             raise refusal
-        if self._give_up_at is None:
-            self._give_up_at = now() + with_jitter(SLOT_TIME, low=1, high=3)
-            self._slot.warning.log(own.name, full)
-            self.callback(setattr, own.hold, "waits_for", own.hold.waits_for)
-            own.hold.waits_for = "space in an inbox"
-        # The next attempt must find out whether a lost attempt was executed.
-        may_give_up = own._lost is None and any(map(self._slot.is_served, full))
-        end = now() + with_jitter(self._pause)
+        if full != self._full:
+            self.pass_turn()
+        await self._queue_for(full, is_refused=True)
+
+    async def _queue_for(self, full: Recipients, *, is_refused: bool) -> None:
+        if not self._full:
+            self._begin(full)
+        self._full = full
+        self._inboxes.join(self, full, self._pause, is_refused=is_refused)
         self._pause = min(2 * self._pause, MAX_PAUSE)
+        try:
+            if not await self._await_turn():
+                raise StepGivenUp(f"the inbox of {_names(full)} is full; the step will be repeated")
+        finally:
+            self._inboxes.set_in_slot(self, has_slot=False)
+            self._inboxes.leave(self, full)
+
+    def _begin(self, full: Recipients) -> None:
+        hold = self._own.hold
+        self._give_up_at = now() + with_jitter(SLOT_TIME, low=1, high=3)
+        self._inboxes.warn(self._own.name, full)
+        self.callback(setattr, hold, "waits_for", hold.waits_for)
+        hold.waits_for = "space in an inbox"
+        hold._on_end.append(self.wake)
+        self.callback(hold._on_end.remove, self.wake)
+
+    async def _await_turn(self) -> bool:
+        """Wait for the save's turn, and return False if the save must be given up instead."""
+        # The next attempt must find out whether a lost attempt was executed.
+        may_give_up = self._own._lost is None and any(map(self._inboxes.is_served, self._full))
         while True:
-            own.check()
+            self._wait = wait = Wait()  # before the checks, so that no call of wake is missed
+            self._own.check()
             self._free_slot()
-            blocks_recipient = may_give_up and self._has_slot and now() >= self._give_up_at
-            if blocks_recipient or self._slot.is_stopped():
-                raise StepGivenUp(refusal.detail) from refusal
-            if now() >= end:
-                return
-            await Wait(min(end - now(), POLL))
+            to_give_up = self._give_up_at - now() if may_give_up and self._has_slot else math.inf
+            if to_give_up <= 0 or self._slot.is_stopped():
+                return False
+            to_turn = self._inboxes.time_to_turn(self, self._full)
+            if to_turn <= 0:
+                return True
+            wait.timeout = min(to_turn, to_give_up)
+            await wait
 
     def _free_slot(self) -> None:
-        if self._has_slot:
-            with contextlib.suppress(Unavailable):
-                self.enter_context(self._slot.free())
-                self._has_slot = False
+        if not self._has_slot:
+            return
+        self._inboxes.set_in_slot(self, has_slot=True)
+        with contextlib.suppress(Unavailable):
+            self.enter_context(self._slot.free())
+            self._has_slot = False
+            self._inboxes.set_in_slot(self, has_slot=False)
+            self._inboxes.offer_place()  # several places may have been offered to this save

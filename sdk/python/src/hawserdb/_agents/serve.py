@@ -365,17 +365,23 @@ class DueRunner(Runner[S]):
     ) -> None:
         """Save, and keep the claim and the result while a recipient's inbox is full."""
         if not messages.send:
-            return await super()._write(own, data, content_type, labels, messages)
+            await super()._write(own, data, content_type, labels, messages)
+            return
         messages = dataclasses.replace(messages, waits_for_inbox=False)
         recipients = [own._db._name_of(to) for to, _, _ in messages.send]
         with InboxWait(own, self._slot, recipients) as wait:
+            await wait.let_others_go_first()
             while True:
                 try:
-                    return await super()._write(own, data, content_type, labels, messages)
+                    await super()._write(own, data, content_type, labels, messages)
                 except HawserError as error:
                     if error.reason_code != "inbox_full":
+                        wait.pass_turn()
                         raise
                     await wait.pause(error)
+                else:
+                    wait.pass_turn()
+                    return
 
     async def _save_unfinished(self, retries: int, turn: Any) -> None:
         """Save in the middle of a step.

@@ -9,7 +9,6 @@ import collections
 import concurrent.futures
 import contextlib
 import inspect
-import unicodedata
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -26,7 +25,7 @@ from .._tasks.scheduler import spawn
 from .._workers.health import HealthMonitor
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import VOTES, Claimer, Grant, Topic, checked_grace, postpone
-from .full_inbox import FullInboxWarning, Slot, StepGivenUp
+from .full_inbox import FullInboxes, Slot, StepGivenUp
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
 from .votes import failure_text
@@ -87,7 +86,7 @@ class Worker:
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
         self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
-        self._prefix, self._inbox_warning = prefix, FullInboxWarning()
+        self._inboxes = FullInboxes(prefix)
         # The open questions and waiting saves of each step that has no slot.
         self._asking = collections.Counter[Grant]()
         self._topics = [Topic(topic)] if topic else []
@@ -113,6 +112,7 @@ class Worker:
                     end = now() + self._grace
                     for worker, loop in zip(workers, claiming, strict=True):
                         worker._claims.stop()
+                        worker._inboxes.wake_all()
                         worker._claims.join(max(end - now(), 0))
                         concurrent.futures.wait([loop], max(end - now(), 0))
                 finally:
@@ -165,9 +165,7 @@ class Worker:
                 self._asking[grant] -= 1
                 if not self._asking[grant]:
                     del self._asking[grant]
-
-    def _is_served(self, agent: str) -> bool:
-        return (unicodedata.normalize("NFC", agent) + "/").startswith(self._prefix + "/")
+            self._inboxes.offer_place()
 
     def _start(self, grant: Grant) -> None:
         """Serve an agent in the background, or return it to the queue."""
@@ -219,9 +217,8 @@ class Worker:
         runner = None
         slot = Slot(
             free=lambda: self._without_slot(grant),
-            is_served=self._is_served,
             is_stopped=lambda: self._claims.is_stopped,
-            warning=self._inbox_warning,
+            inboxes=self._inboxes,
         )
         try:
             runner = DueRunner(grant, self._step, slot, **self._options)
