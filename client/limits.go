@@ -68,9 +68,9 @@ func (c *Cluster) setLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) e
 	}
 }
 
-// isAgentRateLimit reports whether err comes from one agent's save rate limit. The client must not
-// slow down other agents because of it.
+// isAgentRateLimit reports whether err limits the rate of one agent's saves, or of the messages to one agent
+// whose inbox is full. Such an error does not mean that the nodes are overloaded.
 func isAgentRateLimit(err error) bool {
 	refusal, ok := errors.AsType[*hawser.Error](err)
-	return ok && refusal.Op == wire.OpLimitSaves
+	return ok && (refusal.Op == wire.OpLimitSaves || refusal.Reason == hawser.ReasonInboxFull)
 }

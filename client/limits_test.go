@@ -17,13 +17,17 @@ import (
 )
 
 // Claim: after rejections by an overloaded node, a client sends fewer concurrent saves. Rejections
-// by one agent's own limit do not reduce the concurrency, so other agents keep their speed.
+// by one agent's own limit or inbox do not reduce the concurrency, so other agents keep their speed.
 func TestSave_AgentRateLimitDoesNotSlowOthers(t *testing.T) {
-	for op, want := range map[string]int32{"propose": 4, wire.OpLimitSaves: 16} {
+	type refusal struct {
+		op     string
+		reason hawser.Reason
+	}
+	for r, want := range map[refusal]int32{{op: "propose"}: 4, {op: wire.OpLimitSaves}: 16, {"emit", hawser.ReasonInboxFull}: 16} {
 		bubble(t, func(t *testing.T) {
 			cluster, c := start(t, 1)
 			refuse := func(context.Context, fakecluster.Call) (any, error) {
-				return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeOverloaded, Op: op}, wire.Leader{})
+				return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeOverloaded, Op: r.op, Reason: r.reason}, wire.Leader{})
 			}
 			cluster.SetFault(fakecluster.Script("Save", refuse, refuse, refuse, refuse))
 			save(t, c.Agent("loop"))
@@ -39,7 +43,7 @@ func TestSave_AgentRateLimitDoesNotSlowOthers(t *testing.T) {
 			}
 			synctest.Wait()
 			if got := arrived.Load(); got > want || got < want-1 { // allow one save fewer, because each save occupies slightly more than callWeight in the congestion window
-				t.Errorf("after refusals of %q the client sends %d saves at once, want %d", op, got, want)
+				t.Errorf("after refusals of %q the client sends %d saves at once, want %d", r.op, got, want)
 			}
 			cancel()
 			crew.Wait()

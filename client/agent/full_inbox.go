@@ -21,6 +21,9 @@ const (
 	// A save that keeps its slot is postponed after a random time between minSlotWait and maxSlotWait. The
 	// wait limits the rate at which steps are repeated.
 	minSlotWait, maxSlotWait = time.Second, 3 * time.Second
+	// pausePerWaiter is the time that each agent without a slot adds to the pause between the attempts of a
+	// refused save, up to maxCrowdedPause. Refusals pass through the log, and would slow the recipient down.
+	pausePerWaiter, maxCrowdedPause = 8 * time.Millisecond, 4 * time.Second
 	// maxLoggedRecipients is the number of full inboxes that one call of [Serve] logs.
 	maxLoggedRecipients = 100
 )
@@ -80,10 +83,14 @@ type inboxWait struct {
 	retakeSlot func()
 	// slotDeadline is the time until which the agent may keep its slot from a served recipient.
 	slotDeadline time.Time
+	// minPause is the shortest mean pause before the next attempt.
+	minPause time.Duration
 }
 
-// limit shortens a pause, so that it ends at the deadline.
-func (w *inboxWait) limit(pause time.Duration) time.Duration {
+// pause returns the time until the next attempt of a save, with jitter. backoff is the mean without a full inbox.
+func (w *inboxWait) pause(backoff time.Duration) time.Duration {
+	mean := max(backoff, w.minPause)
+	pause := mean/2 + rand.N(mean)
 	if left := time.Until(w.slotDeadline); w.retakeSlot == nil && left > 0 {
 		return min(pause, left)
 	}
@@ -105,6 +112,7 @@ func (t *ownership[S]) meetFullInbox(ctx context.Context, w *inboxWait, a *attem
 	if w.slotDeadline.IsZero() {
 		w.slotDeadline = time.Now().Add(minSlotWait + rand.N(maxSlotWait-minSlotWait))
 	}
+	w.minPause = min(time.Duration(served.slots.waiting())*pausePerWaiter, maxCrowdedPause)
 	if w.retakeSlot == nil {
 		w.retakeSlot = served.slots.leave(served, a.unknown)
 	}

@@ -109,6 +109,8 @@ type hubFleet struct {
 	collector      collector
 	warnings       lineCounter
 	steps, charges atomic.Int64
+	// saves counts the calls of Save.
+	saves atomic.Int64
 }
 
 // waitingSaves is the number of saves that may wait without a slot.
@@ -117,7 +119,13 @@ const waitingSaves = 500
 // startHubFleet makes the senders due before the hub.
 func startHubFleet(t *testing.T, hub string, senders int) *hubFleet {
 	t.Helper()
-	f := &hubFleet{t: t, client: simtest.StartCluster(t, 1, simtest.InMemory).Client(), hub: hub}
+	f := &hubFleet{t: t, hub: hub}
+	var err error
+	f.client, err = simtest.Client(client.Config{Endpoints: []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)}, OnCall: f.count})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.client.Close() })
 	simtest.AwaitLevel(t, f.client)
 	var posting sync.WaitGroup
 	for i := range senders {
@@ -131,6 +139,12 @@ func startHubFleet(t *testing.T, hub string, senders int) *hubFleet {
 	time.Sleep(time.Second)
 	fillInbox(t, f.client, hub)
 	return f
+}
+
+func (f *hubFleet) count(call client.Call) {
+	if call.Op == "save" {
+		f.saves.Add(1)
+	}
 }
 
 func (f *hubFleet) serve() (stop func()) {
@@ -228,7 +242,11 @@ func TestServe_SendersLetTheirHubRun(t *testing.T) {
 				release := f.holdHub()
 				f.serve()
 				eventually(t, "all senders run", func() bool { return f.charges.Load() == senders })
+				before := f.saves.Load()
 				time.Sleep(heldFor * time.Second)
+				if rate := (f.saves.Load() - before) / heldFor; rate > 175 {
+					t.Errorf("%d saves are refused per second, want about 125", rate)
+				}
 				if repeated := f.steps.Load() - senders; repeated < 1 || repeated > 2*(heldFor+1) {
 					t.Errorf("%d steps were repeated, want some, and at most one per slot and second", repeated)
 				}

@@ -6,7 +6,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -487,7 +486,7 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 		case t.tracker.blockSave(err):
 			t.emit(Event{Kind: Stalled, Err: err})
 		}
-		if !async.Sleep(ctx, full.limit(pause/2+rand.N(pause))) {
+		if !async.Sleep(ctx, full.pause(pause)) {
 			if a.unknown {
 				t.unsettled = a
 			}

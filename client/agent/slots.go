@@ -54,6 +54,13 @@ func (s *slots) isFull() bool {
 	return len(s.running)-len(s.asking) >= s.size
 }
 
+// waiting returns the number of agents that wait without a slot.
+func (s *slots) waiting() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.asking)
+}
+
 // take gives a slot to an agent until the caller calls release.
 func (s *slots) take(a *activation) (release func()) {
 	s.change(func() { s.running[a] = true })
