@@ -512,7 +512,8 @@ export class Runner<S> {
         this.onHold(held);
       };
       try {
-        return await this.#agent.claim((own) => this.#work(own, before), { ...this.options, onHold }).finally(endStart);
+        const work = (own: Owned) => this.pinning(own, () => this.#work(own, before));
+        return await this.#agent.claim(work, { ...this.options, onHold }).finally(endStart);
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
@@ -520,6 +521,16 @@ export class Runner<S> {
         else if (error instanceof HawserError && this.#isTransient(error)) await this.backOff(error);
         else throw error;
       }
+    }
+  }
+
+  /** Keeps the base of the agent's next delta while `work` runs, however many agents the process has. */
+  protected async pinning<T>(own: Owned, work: () => Promise<T>): Promise<T> {
+    own.cache.pin(this.options.parse ? "base" : "all"); // with `parse`, each step gets new objects
+    try {
+      return await work();
+    } finally {
+      own.cache.pin("nothing");
     }
   }
 
@@ -665,6 +676,7 @@ export class Runner<S> {
       this.#log(`rolling back from version ${newest.version} to ${version.version}: ${scrub(found.message)}`);
       await own.pin(newest.version); // keep the rejected version for inspection
       await own.rollback(version.version);
+      if (version.schema === (this.options.schema ?? "")) own.keepBase(older.data); // a migrated state is not the stored one
       return older;
     }
     const detail = `agent ${own.name} has no usable version; nothing was written`;

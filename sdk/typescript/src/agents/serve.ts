@@ -256,7 +256,7 @@ class DueRunner<S> extends Runner<S> {
     logLoss(own, this.warn);
     try {
       return await unlessAborted(
-        reason === "vote" ? this.#vote(hasFreeSlot) : this.monitor.running(() => this.#work()),
+        reason === "vote" ? this.#vote(hasFreeSlot) : this.monitor.running(() => this.pinning(own, () => this.#work())),
         own.signal,
       );
     } catch (error) {

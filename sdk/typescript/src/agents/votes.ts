@@ -364,7 +364,7 @@ export class Voter {
       return this.#cast("POST", turn, {}, JSON.stringify({ reason: reasonOf(reason) }));
     }
     await this.#voteYes(turn, saved);
-    if (!(await this.#settle(turn, performance.now() + wait))) return;
+    if (!(await this.#settle(turn, saved, performance.now() + wait))) return;
     if (this.isExposed) this.#overlap.commit(turn.txn, this.#unsaved, unsaved);
     this.saved = saved;
     this.#unsaved = unsaved;
@@ -435,9 +435,9 @@ export class Voter {
 
   /**
    * Waits for the transaction's decision until the time `end`. After a commit, it bases the agent's next
-   * save on the committed version, and returns true.
+   * save on the committed version, whose state is `voted`, and returns true.
    */
-  async #settle({ txn, begun_at }: TxnInfo, end: number): Promise<boolean> {
+  async #settle({ txn, begun_at }: TxnInfo, voted: Encoded, end: number): Promise<boolean> {
     const own = this.#own;
     for (let pause = minPollInterval; ; pause = Math.min(2 * pause, maxPollInterval)) {
       if (performance.now() + pause > end) return false;
@@ -450,7 +450,7 @@ export class Voter {
         if (head === own.head) return false;
         if (version?.txn !== txn) throw new HawserError({ code: "ownership_lost", retry: "never", detail: overtaken(head) });
         own.byTxn = [head, own.lastSave];
-        own.setBase(head, answer.headers.get("Hawser-Seen"));
+        own.setBase(head, answer.headers.get("Hawser-Seen"), voted.data);
         return true;
       } catch (error) {
         if (!isTransient(error)) throw error;

@@ -14,7 +14,7 @@ import { decode, type Encoded, encode, json } from "./state.js";
 export const cacheLimits = {
   /** The largest state that is cached. */
   maxState: 64 << 20,
-  /** The max total size of all save caches in the process. */
+  /** The max total size of all save caches in the process, apart from pinned contents. */
   maxBytes: 256 << 20,
   /**
    * The size of the chunks in which two states are compared, to find a common prefix that need not
@@ -26,6 +26,8 @@ export const cacheLimits = {
 const none: Bytes = new Uint8Array(0);
 const nodeCrypto = builtin?.("node:crypto");
 const nodeBuffer = builtin?.("node:buffer");
+
+type Pinned = "nothing" | "base" | "all";
 
 /** The cache of one handle. It never affects the bytes that are saved. */
 export class SaveCache {
@@ -39,10 +41,21 @@ export class SaveCache {
   /** The last state that was hashed, and the unfinished hash of its first `size` bytes. */
   #hashed: { data: Bytes; size: number; hash: Hash } | undefined;
   #entry: BudgetEntry | undefined;
+  #pinned: Pinned = "nothing";
 
-  /** Forgets everything. */
-  clear(): void {
-    this.base = this.#encoded = this.#hashed = undefined;
+  /**
+   * Protects contents from eviction, because a runner holds them anyway, so that an eviction would free nothing.
+   * `base` protects the stored bytes. `all` also protects the layout, which refers to the objects of the state.
+   */
+  pin(pinned: Pinned): void {
+    this.#pinned = pinned;
+    this.#account();
+  }
+
+  /** Forgets everything that is not pinned. */
+  evict(): void {
+    if (this.#pinned === "nothing") this.base = this.#hashed = undefined;
+    if (this.#pinned !== "all") this.#encoded = undefined;
   }
 
   /** Returns the same result as `encode`. */
@@ -115,10 +128,20 @@ export class SaveCache {
     this.#account();
   }
 
-  #account(): void {
+  /** Returns the approximate bytes that an eviction would free. */
+  #evictableBytes(): number {
+    if (this.#pinned === "all") return 0;
     const last = this.#encoded;
+    // The size of the encoded state also stands for its objects, which the layout keeps alive.
+    const states = [last?.data, last?.previous];
+    if (this.#pinned === "nothing") states.push(this.base, this.#hashed?.data);
     let bytes = last ? memoryOf(last.layout) : 0;
-    for (const data of new Set([this.base, this.#hashed?.data, last?.data, last?.previous])) bytes += data?.length ?? 0;
+    for (const data of new Set(states)) bytes += data?.length ?? 0;
+    return bytes;
+  }
+
+  #account(): void {
+    const bytes = this.#evictableBytes();
     if (bytes === 0 && !this.#entry) return;
     // Some worker runtimes lack WeakRef. There, the cache of an unused handle stays until it is evicted.
     this.#entry ??= { bytes: 0, cache: typeof WeakRef === "function" ? new WeakRef(this) : { deref: () => this } };
@@ -147,7 +170,7 @@ interface BudgetEntry {
 const entries = new Set<BudgetEntry>();
 let totalBytes = 0;
 
-/** Records the bytes that a cache uses now, and clears the least recently used caches if all together exceed their limit. */
+/** Records the bytes that a cache uses now, and evicts the least recently used caches if all together exceed their limit. */
 function charge(entry: BudgetEntry, bytes: number): void {
   totalBytes += bytes - entry.bytes;
   entry.bytes = bytes;
@@ -158,6 +181,6 @@ function charge(entry: BudgetEntry, bytes: number): void {
     totalBytes -= oldest.bytes;
     oldest.bytes = 0;
     entries.delete(oldest);
-    oldest.cache.deref()?.clear();
+    oldest.cache.deref()?.evict();
   }
 }

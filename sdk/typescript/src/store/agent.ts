@@ -14,7 +14,7 @@ import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js
 import { inEffect } from "../tasks/watched.js";
 import type { Admit, Answer, Call } from "../transport/call.js";
 import { timeFor } from "../transport/retry.js";
-import { type Saving, type Sending, saveAll } from "./batch.js";
+import { type Delta, type Saving, type Sending, saveWithMessages, triesDeltas } from "./batch.js";
 import {
   type AnyEffectOptions,
   type EffectOptions,
@@ -31,8 +31,8 @@ import { type FollowStreamOptions, followStream, type StreamEvent, type StreamUR
 
 // A save searches the previous state for matching bytes to build a delta only if the state has at
 // least this many bytes and the node is remote. The JSON encoder finds some deltas without a
-// search, and those are sent to local nodes too.
-const minDelta = 64 << 10;
+// search, and a save without messages sends those to local nodes too.
+const minDelta = 16 << 10;
 const maxDelta = 16 << 20; // max bytes of a state that a save searches to build a delta
 
 /** Options for `Agent.save`. */
@@ -125,10 +125,15 @@ export class Agent {
   /** @internal Sets the version that the next save is based on. */
   setBase(head: number, seen?: string | null, state?: Encoded["data"], schema?: string): void {
     this.known.record(head, schema);
-    this.cache.keep(state, this.#maySearch(state?.length ?? 0));
+    this.keepBase(state);
     this.#head = head;
     this.#seen = seen ?? undefined;
     this.#lostSave = undefined;
+  }
+
+  /** @internal Remembers the stored bytes of the head version, against which the next save builds its delta. */
+  keepBase(state: Encoded["data"] | undefined): void {
+    this.cache.keep(state, this.#maySearch(state?.length ?? 0));
   }
 
   /** Reports whether searching for a delta against a state of `size` bytes is worth its CPU time. */
@@ -166,22 +171,15 @@ export class Agent {
 
   /** @internal Saves an encoded state. */
   async write(saving: Saving, overwrite = false): Promise<Version> {
-    const { data, type, labels, schema, tags, order, consume = [], send = [] } = saving;
+    const { data, labels, schema, tags, order, consume = [], send = [] } = saving;
     const hasMessages = consume.length + send.length > 0;
     if (overwrite && hasMessages) throw invalid("cannot overwrite in a save with messages: load the agent, then save");
     const digest = await this.cache.sha256(data);
-    const headers: Record<string, string> = {
-      "Content-Type": type,
-      "Repr-Digest": digestHeader(digest),
-      ...labelHeader(labels),
-      ...tagHeaders(saving),
-      ...(schema && { "Hawser-Schema": schema }),
-    };
     const what = () => JSON.stringify([labels, schema, tags, order, consume, send.map(([to, payload]) => [to, base64(payload)])]);
     for (;;) {
       try {
-        if (hasMessages) return (await saveAll(this.db, [[this, saving]]))[0] as Version;
-        return this.#recordVersion(await this.#put(data, headers, overwrite), data);
+        if (hasMessages) return await this.#saveWithMessages(saving, digest);
+        return this.#recordVersion(await this.#put(saving, digest, overwrite), data);
       } catch (error) {
         const parent = this.#head;
         if (hasCode(error, "outcome_unknown")) this.#lostSave = { parent, sha256: hex(digest), what: what() };
@@ -194,37 +192,52 @@ export class Agent {
         if (isOwn) {
           this.#head = found.version;
           this.known.record(found.version, found.schema);
-          this.cache.clear();
-          if (found.sha256 === hex(digest) && lost.what === what()) return found;
+          const isSameState = found.sha256 === hex(digest);
+          this.keepBase(isSameState ? data : undefined);
+          if (isSameState && lost.what === what()) return found;
         } else if (!overwrite) throw error; // with overwrite, retry: another writer has just created the agent
       }
     }
   }
 
+  /** Returns the delta from the previous state, if there is a short one. */
+  #delta(state: Encoded["data"], digest: Uint8Array): Delta | undefined {
+    const baseSize = this.cache.base?.length ?? 0;
+    const data = this.cache.delta(state, this.#maySearch(baseSize));
+    // Allow time for the full size of both states. Even for a short delta, the node restores the
+    // base state and rebuilds the whole new state.
+    return data && { data, sha256: hex(digest), wait: timeFor(baseSize + state.length) };
+  }
+
+  /** Saves a state with messages. A local node gets the whole state, which it saves faster. */
+  #saveWithMessages(saving: Saving, digest: Uint8Array): Promise<Version> {
+    const maySendDelta = this.db.sendsDeltas && triesDeltas(this.db);
+    return saveWithMessages(this, saving, maySendDelta ? this.#delta(saving.data, digest) : undefined);
+  }
+
   /** Sends a state, in full or as a delta against the previous state. */
-  async #put(data: Encoded["data"], headers: Record<string, string>, overwrite: boolean): Promise<Answer> {
+  async #put(saving: Saving, digest: Uint8Array, overwrite: boolean): Promise<Answer> {
+    const { data, type, labels, schema } = saving;
+    const headers = {
+      "Content-Type": type,
+      "Repr-Digest": digestHeader(digest),
+      ...labelHeader(labels),
+      ...tagHeaders(saving),
+      ...(schema && { "Hawser-Schema": schema }),
+      "Idempotency-Key": random(16),
+    };
     if (overwrite) return this.#change("PUT", "state", data, headers, await this.#latest());
     const condition = this.#condition();
-    const baseSize = this.cache.base?.length ?? 0;
-    const delta = this.cache.delta(data, this.#maySearch(baseSize));
+    const delta = this.#delta(data, digest);
     if (!delta) return this.#change("PUT", "state", data, headers, condition);
-    const key = { "Idempotency-Key": random(16) };
-    const types = { "Content-Type": deltaType, "Hawser-Content-Type": headers["Content-Type"] as string };
+    const types = { "Content-Type": deltaType, "Hawser-Content-Type": type };
+    const attempts = { unknown: 0 };
     try {
-      // Allow time for the full size of both states. Even for a short delta, the node restores the
-      // base state and rebuilds the whole new state.
-      return await this.#change(
-        "PUT",
-        "state",
-        delta,
-        { ...headers, ...types, ...key },
-        condition,
-        timeFor(baseSize + data.length),
-      );
+      return await this.#change("PUT", "state", delta.data, { ...headers, ...types }, condition, { wait: delta.wait, attempts });
     } catch (error) {
       if (!hasCode(error, "keyframe_needed")) throw error;
     }
-    return this.#change("PUT", "state", data, { ...headers, ...key, "Hawser-Attempt": "2" }, condition);
+    return this.#change("PUT", "state", data, { ...headers, "Hawser-Attempt": "2" }, condition, { attempts });
   }
 
   /** Returns the precondition headers of a write. They also let the node recognize a retry. */
@@ -250,7 +263,7 @@ export class Agent {
     body: Call["body"] | undefined,
     headers: Record<string, string>,
     condition: Record<string, string>,
-    wait = 0,
+    call: Pick<Call, "wait" | "attempts"> = {},
   ): Promise<Answer> {
     const all: Record<string, string> = { ...headers, ...condition, ...this.fence() };
     all["Idempotency-Key"] ??= random(16);
@@ -258,7 +271,7 @@ export class Agent {
     return this.db.call(method, `${route}/${this.name}`, {
       headers: all,
       write: true,
-      wait,
+      ...call,
       admit: this.admit,
       ...(body !== undefined && { body }),
     });

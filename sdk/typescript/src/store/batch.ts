@@ -4,11 +4,12 @@
 // Atomic batches: saves of several agents, with the messages that they consume and send.
 
 import { type Bytes, hex, join, random, sha256 } from "../base/bytes.js";
-import { corrupt, HawserError, type Problem } from "../base/errors.js";
+import { corrupt, HawserError, hasCode, type Problem } from "../base/errors.js";
 import type { TagOptions } from "../base/tags.js";
 import type { Version, VersionRef } from "../base/version.js";
 import { apply } from "../codec/delta.js";
 import { decodeJson, type Encoded, isJson } from "../codec/state.js";
+import type { Answer, Call } from "../transport/call.js";
 import type { Connection } from "../transport/connection.js";
 import type { Handle } from "./handle.js";
 import { partOf } from "./message.js";
@@ -26,31 +27,86 @@ export interface Saving extends Encoded, TagOptions {
   send?: Sending[];
 }
 
+/** The difference between a state and the version that its save is based on. */
+export interface Delta {
+  data: Bytes;
+  /** The SHA-256 of the whole state, in hex. */
+  sha256: string;
+  /** The time in ms that a node may take to rebuild the state. */
+  wait: number;
+}
+
+/** The ms for which a client sends no delta in a batch after a node has refused one. The node may be upgraded by then. */
+const deltaPause = 60_000;
+/** Maps each client to the time at which a node older than 0.9.0 has last refused a delta in a batch. */
+const deltaRefusals = new WeakMap<Connection, number>();
+
 /** Saves all agents atomically, unless one of the agents in `missing` exists. */
 export async function saveAll(db: Connection, savings: [Handle, Saving][], missing?: string[]): Promise<Version[]> {
-  const parts = savings.flatMap(([agent, { data, type, labels, tags, order, schema, consume, send }], i) => {
-    const head = {
-      agent: agent.name,
-      size: data.length,
-      content_type: type,
-      labels,
-      tags,
-      order,
-      schema,
-      consume,
-      send: send?.map(([agent, payload, labels, create]) => ({
-        agent: db.nameOf(agent),
-        labels,
-        ...(create && { create }),
-        ...partOf(payload),
-      })),
-      ...agent.condition(),
-      if_missing: i === 0 ? missing : undefined,
-    };
-    return [new TextEncoder().encode(`${JSON.stringify(head)}\n`), data];
-  });
+  const parts = savings.flatMap(([agent, saving], i) =>
+    encodePart({ ...headOf(db, agent, saving), if_missing: i === 0 ? missing : undefined }, saving.data),
+  );
+  const answer = await db.call("POST", "save-all", { ...newWrite(db, savings[0]?.[0]), body: join(parts) });
+  return recordVersions(answer, savings);
+}
+
+/** Reports whether a client should try a delta in a batch. */
+export function triesDeltas(db: Connection): boolean {
+  return performance.now() - (deltaRefusals.get(db) ?? Number.NEGATIVE_INFINITY) >= deltaPause;
+}
+
+/** Saves one agent with its messages. If a node refuses the delta, it sends the whole state as a retry of the same write. */
+export async function saveWithMessages(agent: Handle, saving: Saving, delta: Delta | undefined): Promise<Version> {
+  const { db } = agent;
+  const head = headOf(db, agent, saving);
+  const write = newWrite(db, agent);
+  const send = async (part: Bytes[], wait = 0) => {
+    const answer = await db.call("POST", "save-all", { ...write, body: join(part), wait });
+    return recordVersions(answer, [[agent, saving]])[0] as Version;
+  };
+  const sendWhole = () => send(encodePart(head, saving.data));
+  if (!delta) return sendWhole();
+  try {
+    return await send(encodePart({ ...head, delta: true, sha256: delta.sha256 }, delta.data), delta.wait);
+  } catch (error) {
+    if (hasCode(error, "keyframe_needed")) return sendWhole();
+    if (!hasCode(error, "invalid")) throw error;
+  }
+  // Either the node is too old for a delta, or the save itself is invalid. The whole state shows which.
+  let isSaveInvalid = false;
+  try {
+    return await sendWhole();
+  } catch (error) {
+    isSaveInvalid = hasCode(error, "invalid");
+    throw error;
+  } finally {
+    if (!isSaveInvalid) deltaRefusals.set(db, performance.now());
+  }
+}
+
+/** Returns the options that all attempts of one batch share. */
+function newWrite(db: Connection, first: Handle | undefined): Call {
   const headers = { "Idempotency-Key": random(16), "Hawser-Instance": db.instance };
-  const answer = await db.call("POST", "save-all", { headers, body: join(parts), write: true, admit: savings[0]?.[0].admit });
+  return { headers, write: true, admit: first?.admit, attempts: { unknown: 0 } };
+}
+
+/** Returns the fields of a part's JSON line that do not depend on the form of the state. */
+function headOf(db: Connection, agent: Handle, { type, labels, tags, order, schema, consume, send }: Saving): object {
+  const messages = send?.map(([to, payload, labels, create]) => ({
+    agent: db.nameOf(to),
+    labels,
+    ...(create && { create }),
+    ...partOf(payload),
+  }));
+  return { agent: agent.name, content_type: type, labels, tags, order, schema, consume, send: messages, ...agent.condition() };
+}
+
+function encodePart(head: object, content: Bytes): Bytes[] {
+  return [new TextEncoder().encode(`${JSON.stringify({ ...head, size: content.length })}\n`), content];
+}
+
+/** Bases each handle on its new version, and returns the versions. */
+function recordVersions(answer: Answer, savings: [Handle, Saving][]): Version[] {
   const { versions } = answer.json() as { versions: (Version & { seen: string })[] };
   return versions.map(({ seen, ...version }, i) => {
     savings[i]?.[0].setBase(version.version, seen, savings[i]?.[1].data, version.schema);

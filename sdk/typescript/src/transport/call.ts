@@ -42,6 +42,14 @@ export interface Call {
   admit?: Admit | undefined;
   /** @internal The size in bytes of the state that the call loads, if it is known. */
   responseSize?: number | undefined;
+  /** @internal Shared by the calls that send one write in different forms, so that each continues the earlier attempts. */
+  attempts?: Attempts | undefined;
+}
+
+/** @internal The attempts of a write. */
+export interface Attempts {
+  /** The number of attempts that may have been executed. */
+  unknown: number;
 }
 
 /** A node's response. */

@@ -6,7 +6,7 @@
 import { latin1, random } from "../base/bytes.js";
 import { HawserError, invalid } from "../base/errors.js";
 import { sleep } from "../tasks/waits.js";
-import type { Answer, Call } from "./call.js";
+import type { Answer, Attempts, Call } from "./call.js";
 import { Dial } from "./dial.js";
 import { type Exchange, exchange, fetchIdleTime, keepOpen, limitDial, maxBackoff, type Overdue, race } from "./exchange.js";
 import type { Folder } from "./folder.js";
@@ -67,8 +67,7 @@ export class CallProgress {
   #number: number;
   /** The ms of the leader's attempt, which shorten the next attempt so that failover takes no longer. */
   #spent = 0;
-  /** The number of attempts that may have been executed. */
-  #sent = 0;
+  readonly #attempts: Attempts;
   /** The number of attempts that timed out on an open connection. */
   #silences = 0;
   /** The previous attempt, if its request is still open. */
@@ -91,6 +90,7 @@ export class CallProgress {
     this.#method = method;
     this.#target = targetOf(path, call.query ?? {});
     this.#call = call;
+    this.#attempts = call.attempts ?? { unknown: 0 };
     this.#token = nodes.credentials.headers().Authorization;
     this.#headers = encodeHeaders(call.headers);
     this.#isSentOnce = sentOnce.test(`${method} ${path}`);
@@ -155,7 +155,7 @@ export class CallProgress {
 
   /** Whether the call is a write that an attempt may have executed. */
   get #isUnknown(): boolean {
-    return Boolean(this.#call.write) && this.#sent > 0;
+    return Boolean(this.#call.write) && this.#attempts.unknown > 0;
   }
 
   /** Postpones the end of the call, unless the call has its own timeout. */
@@ -213,7 +213,7 @@ export class CallProgress {
   #send({ url, limit, idleTimeout, dial }: Attempt, headers: HeaderValues): Promise<Exchange> {
     const call = this.#call;
     const { credentials } = this.#nodes;
-    if (this.#isUnknown) headers["Hawser-Attempt"] = String(this.#sent + 1);
+    if (this.#isUnknown) headers["Hawser-Attempt"] = String(this.#attempts.unknown + 1);
     if (this.#carries) {
       const id = random(16);
       headers["Progress-Id"] = id;
@@ -243,7 +243,7 @@ export class CallProgress {
     if (this.#call.wait) nodes.observePoll(place, answer !== undefined);
     if (!answer) return;
     if (this.#seeksLeader) nodes.observeRole(place, answer);
-    if (this.#sent > 0) answer.isRetried = true;
+    if (this.#attempts.unknown > 0) answer.isRetried = true;
   }
 
   /** Reports whether an error rejects a token that has been replaced since. */
@@ -262,7 +262,7 @@ export class CallProgress {
     this.#nodes.leader.drop(place);
     if (reached && error.cause) this.#dropConnections(attempt);
     this.#spent = this.#number === 0 ? Math.min(performance.now() - began, limit) : 0;
-    if (reached && error.retry === "same-id") this.#sent++;
+    if (reached && error.retry === "same-id") this.#attempts.unknown++;
     if (error.code === "wrong_cluster") {
       this.#foreign.add(place);
       this.#refusal = error;
