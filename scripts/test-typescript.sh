@@ -38,6 +38,9 @@ node dist/test/released.js
 
 node --version
 node --test --test-concurrency 2 --test-timeout 300000 dist/test/*.test.js
+node dist/test/tls-runtimes.js node
+node dist/test/tls-runtimes.js "$deno" run --allow-all
+node dist/test/tls-runtimes.js "$bun"
 
 # The package works where nothing of the checkout is.
 npm pack --pack-destination "$built"

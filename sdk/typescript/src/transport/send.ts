@@ -157,6 +157,8 @@ function overHttp(): typeof byHttp {
         });
       });
       request.on("error", reject);
+      // Deno sends a request again if its reused connection closes, even if an abort has closed it.
+      if (!isNode) request.on("socket", () => signal.aborted && request.destroy(signal.reason));
       // With a string body, Node.js would encode the headers as UTF-8 a second time.
       const all = typeof body === "string" ? new TextEncoder().encode(body) : body;
       if (!all || all.length <= piece) return void request.end(all);
