@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { Hawser } from "../src/index.js";
+import { Credentials } from "../src/transport/credentials.js";
 import { until } from "./relay.js";
 
 test("proves who calls by https, from options, variables and contexts", async () => {
@@ -85,4 +86,33 @@ test("proves who calls by https, from options, variables and contexts", async ()
     server.close();
     rmSync(dir, { recursive: true });
   }
+});
+
+test("a client and its renewer keep the old certificate and key until both are replaced", (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "hawser-"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const file = (name: string) => join(dir, name);
+  for (const words of [["create-ca"], ["create-client", "old"], ["create-client", "new"]]) {
+    execFileSync(process.env.HAWSER_BINARY || "hawser", ["cert", ...words], { cwd: dir });
+  }
+  const pairOf = (name: string) => ({
+    cert: readFileSync(file(`${name}.pem`), "utf8"),
+    key: readFileSync(file(`${name}-key.pem`), "utf8"),
+  });
+  const [oldPair, newPair] = [pairOf("old"), pairOf("new")];
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const client = new Credentials({ tlsClientCert: file("old.pem"), tlsClientKey: file("old-key.pem") }, () => undefined);
+
+  copyFileSync(file("new-key.pem"), file("old-key.pem"));
+  now += 5000;
+  assert.deepEqual(client.tls("https://node"), oldPair);
+  const { sources, texts } = client.settings();
+  const renewer = new Credentials(sources, () => undefined, texts);
+  now += 5000;
+  assert.deepEqual(renewer.tls("https://node"), oldPair);
+
+  copyFileSync(file("new.pem"), file("old.pem"));
+  now += 5000;
+  for (const credentials of [client, renewer]) assert.deepEqual(credentials.tls("https://node"), newPair);
 });

@@ -77,7 +77,9 @@ export interface CredentialSettings {
 export class Credentials {
   readonly #token: (maxAge?: number) => string | undefined;
   readonly #files: Partial<Record<keyof Tls, ReloadingFile>> = {};
-  #tls: Tls = {};
+  /** The contents of the TLS files when they last changed, and the last contents that were usable. */
+  #lastRead: Tls = {};
+  #usable: Tls | undefined;
   readonly #sources: Sources;
   readonly #watched = new Map<string, ReloadingFile>();
 
@@ -102,13 +104,16 @@ export class Credentials {
       if (name && name !== "system") this.#files[kind as keyof Tls] = watch(name);
     }
     this.#sources = { token, tokenFile, tlsCa: names.ca, tlsClientCert: names.cert, tlsClientKey: names.key };
+    if (names.cert) this.tls("https:"); // the renewer thread may make its first call while the files are being replaced
   }
 
   settings(): CredentialSettings {
-    return {
-      sources: this.#sources,
-      texts: Object.fromEntries(Array.from(this.#watched, ([file, found]) => [file, found.now()])),
-    };
+    const texts = Object.fromEntries(Array.from(this.#watched, ([file, found]) => [file, found.now()]));
+    const { tlsClientCert, tlsClientKey } = this.#sources;
+    const { cert, key } = this.#usable ?? {};
+    if (tlsClientCert && cert) texts[tlsClientCert] = cert;
+    if (tlsClientKey && key) texts[tlsClientKey] = key;
+    return { sources: this.#sources, texts };
   }
 
   /** Returns the authorization headers. With a `maxAge` of 0, it reads the token file first. */
@@ -117,13 +122,29 @@ export class Credentials {
     return token ? { Authorization: `Bearer ${token}` } : {};
   }
 
-  /** Returns the TLS options for a URL, if any. It returns the same object until a file changes. */
+  /**
+   * Returns the TLS options for a URL, if any. It returns the same object until a file changes, and also while the
+   * files do not fit together, as when only one of a certificate and its key has been replaced.
+   */
   tls(url: string): Tls | undefined {
     const files = Object.entries(this.#files);
     if (files.length === 0 || !url.startsWith("https:")) return undefined;
     const now: Tls = Object.fromEntries(files.map(([kind, file]) => [kind, file.now()]));
-    if (now.ca !== this.#tls.ca || now.cert !== this.#tls.cert || now.key !== this.#tls.key) this.#tls = now;
-    return this.#tls;
+    const last = this.#lastRead;
+    if (now.ca === last.ca && now.cert === last.cert && now.key === last.key) return this.#usable ?? last;
+    this.#lastRead = now;
+    if (isUsable(now)) this.#usable = now;
+    return this.#usable ?? now;
+  }
+}
+
+/** Reports whether the runtime accepts the contents of TLS files. */
+function isUsable(tls: Tls): boolean {
+  try {
+    builtin?.("node:tls")?.createSecureContext(tls);
+    return true;
+  } catch {
+    return false;
   }
 }
 
