@@ -12,7 +12,7 @@ import { wakeLabels } from "../base/wake.js";
 import type { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
 import { sleep } from "../tasks/waits.js";
-import { claimDue, type Grant } from "../workers/due.js";
+import { claimDue, type Grant, type Slot } from "../workers/due.js";
 import { nameOf } from "./lines.js";
 import { decodeRow, encodeRow } from "./rows.js";
 
@@ -191,8 +191,8 @@ export class Jobs<T> {
    */
   async follow(offer: Offer<T>, signal: AbortSignal): Promise<void> {
     const { ttl = defaultTtl, concurrency = 100, topic, onError } = this.#options;
-    const handle = (grant: Grant, beginWaiting: () => () => void) =>
-      this.#visit(grant, offer, beginWaiting).catch(async (error) => {
+    const handle = (grant: Grant, slot: Slot) =>
+      this.#visit(grant, offer, slot.beginWait).catch(async (error) => {
         if (!signal.aborted) onError(error);
         // Keep occupying a concurrency slot, to spare a failing server.
         await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {});

@@ -19,7 +19,7 @@ import { answers, type Message } from "../store/message.js";
 import { poll, type UnknownEffect, unknownEffect } from "../store/resolution.js";
 import { TurnStream } from "../store/turn-stream.js";
 import { Gate } from "../tasks/gate.js";
-import { sleep, unlessAborted } from "../tasks/waits.js";
+import { follow, sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
 import { answerTo, Questions } from "./question.js";
@@ -469,6 +469,8 @@ export class Runner<S> {
   #aborted: unknown;
   /** The generation of the cluster, once it is known. */
   #generation: string | undefined;
+  /** Follows the option `signal` during `run`. */
+  #stop: AbortSignal | undefined;
 
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
     for (const name of ["check", "prepare"] as const) {
@@ -502,7 +504,8 @@ export class Runner<S> {
   };
 
   async #run(): Promise<S> {
-    const { signal } = this.options;
+    const signal = follow(this.options.signal);
+    this.#stop = signal;
     const endBegin = await beginStart(this.#agent.db, signal);
     const before = await this.#begin().finally(endBegin);
     for (;;) {
@@ -513,7 +516,7 @@ export class Runner<S> {
       };
       try {
         const work = (own: Owned) => this.pinning(own, () => this.#work(own, before));
-        return await this.#agent.claim(work, { ...this.options, onHold }).finally(endStart);
+        return await this.#agent.claim(work, { ...this.options, ...(signal && { signal }), onHold }).finally(endStart);
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
@@ -860,7 +863,7 @@ export class Runner<S> {
   /** Sleeps, and throws if the run is stopped or the claim is lost. */
   async #sleep(ms: number, own?: Owned): Promise<void> {
     try {
-      await sleep(ms, own?.stop ?? this.options.signal);
+      await sleep(ms, own?.stop ?? this.#stop);
     } finally {
       if (own) this.#check(own);
     }

@@ -15,9 +15,10 @@ import { Agent, type LoadOptions, Owned, type ReceiveOptions } from "../store/ag
 import type { Saving } from "../store/batch.js";
 import type { StoreConnection } from "../store/handle.js";
 import { answers, type Message } from "../store/message.js";
-import { unlessAborted } from "../tasks/waits.js";
-import { claimDue, type DueOptions, type Grant } from "../workers/due.js";
+import { follow, unlessAborted } from "../tasks/waits.js";
+import { claimDue, type DueOptions, type Grant, type Slot } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
+import { FullInboxes, InboxStillFull } from "./full-inbox.js";
 import { maxConsumed } from "./question.js";
 import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
 import { failureText, VoteNo } from "./votes.js";
@@ -85,7 +86,8 @@ const votesTopic = "hawser.votes";
 
 /** Serves the agents below a prefix until the signal aborts. */
 export async function serve<S>(db: StoreConnection, given: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
-  const { concurrency = 100, ttl = 3000, grace = 30_000, stepLimit = 600_000, signal } = options;
+  const { concurrency = 100, ttl = 3000, grace = 30_000, stepLimit = 600_000 } = options;
+  const signal = follow(options.signal);
   const { log = (message) => console.warn(`hawserdb: ${message}`) } = options;
   const prefix = checkedPrefix(given);
   if (typeof step !== "function") throw new TypeError("the step must be a function");
@@ -107,9 +109,10 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   // Disable failover, because no standby process waits for a served agent. Only stepLimit ends a
   // step that hangs.
   const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
-  const handle: DueOptions["handle"] = (grant, beginAsking, hasFreeSlot) => {
+  const inboxes = new FullInboxes(prefix, signal, log);
+  const handle: DueOptions["handle"] = (grant, slot) => {
     logged = "";
-    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, beginAsking).serve(hasFreeSlot);
+    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, slot, inboxes).serve();
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
@@ -129,8 +132,7 @@ async function claimStepsAndVotes(db: StoreConnection, options: DueOptions): Pro
   if (options.signal?.aborted) return;
   options.signal?.addEventListener("abort", stop);
   // A grant has another reason if the agent's own label names the topic.
-  const handle: DueOptions["handle"] = async (grant, ...slot) =>
-    grant.reason === "vote" ? options.handle(grant, ...slot) : maxDelay;
+  const handle: DueOptions["handle"] = async (grant, slot) => (grant.reason === "vote" ? options.handle(grant, slot) : maxDelay);
   const loops = [
     claimDue(db, { ...options, signal: stepping.signal }).finally(() => voting.abort()), // the last step may wait for a vote
     claimDue(db, { ...options, signal: voting.signal, topic: votesTopic, handle }).finally(stop),
@@ -220,13 +222,14 @@ class DueRunner<S> extends Runner<S> {
   #wake: number | null;
   #isUnfinished: boolean;
   #retries: number;
-  readonly #beginAsking: () => () => void;
+  readonly #slot: Slot;
+  readonly #inboxes: FullInboxes;
   /** The last wake time that a step has handled under this claim. */
   #handled = Number.NEGATIVE_INFINITY;
   /** No message that `unread` lacks is older than this time. */
   #readUntil: number;
 
-  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>, beginAsking: () => () => void) {
+  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>, slot: Slot, inboxes: FullInboxes) {
     super(own, () => {}, options);
     const { labels } = grant.version;
     this.#own = own;
@@ -236,7 +239,8 @@ class DueRunner<S> extends Runner<S> {
     this.#wake = numberOf(labels[unfinishedLabel] ?? labels[wakeLabel]);
     this.#isUnfinished = unfinishedLabel in labels;
     this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
-    this.#beginAsking = beginAsking;
+    this.#slot = slot;
+    this.#inboxes = inboxes;
     // Such a grant shows that the inbox was empty after the wake time.
     const isEmpty = grant.reason === "wake" && !(grant.failures || grant.hasMoreMessages || this.#isUnfinished);
     this.#readUntil = (isEmpty ? this.#wake : null) ?? Number.NEGATIVE_INFINITY;
@@ -246,7 +250,7 @@ class DueRunner<S> extends Runner<S> {
    * Runs steps or votes while the agent has work, and returns the ms to postpone the agent. It returns at
    * the loss of the claim, because a step that hangs may never end.
    */
-  async serve(hasFreeSlot: () => boolean): Promise<number | undefined> {
+  async serve(): Promise<number | undefined> {
     const own = this.#own;
     const { reason, failures } = this.#grant;
     // Postpone an agent whose claims keep expiring, so that a step that hangs or crashes does not
@@ -256,11 +260,14 @@ class DueRunner<S> extends Runner<S> {
     logLoss(own, this.warn);
     try {
       return await unlessAborted(
-        reason === "vote" ? this.#vote(hasFreeSlot) : this.monitor.running(() => this.pinning(own, () => this.#work())),
+        reason === "vote"
+          ? this.#vote(this.#slot.hasFreeSlot)
+          : this.monitor.running(() => this.pinning(own, () => this.#work())),
         own.signal,
       );
     } catch (error) {
       if (own.signal.aborted) return undefined;
+      if (error instanceof InboxStillFull) return 0; // moves the agent to the back of its queue, and counts no failure
       const delay = Math.max(retryDelay(failures + this.#retries), retryAfterMs(error));
       const text = error instanceof Error && !isTransient(error) ? (error.stack ?? error) : error;
       this.warn(`will retry in ${(delay / 1000).toFixed(1)} s: ${scrub(String(text))}`);
@@ -290,6 +297,13 @@ class DueRunner<S> extends Runner<S> {
   protected override async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
     await super.save(own, turn, labels);
     this.#keepInVotes(labels);
+  }
+
+  protected override write(own: Owned, saving: Saving & Required<Pick<Saving, "send">>): Promise<void> {
+    if (saving.send.length === 0) return super.write(own, saving);
+    const impatient = { ...saving, waitsForInbox: false };
+    const recipients = saving.send.map(([to]) => own.db.nameOf(to));
+    return this.#inboxes.save({ own, slot: this.#slot, recipients, attempt: () => super.write(own, impatient) });
   }
 
   async #work(): Promise<number | undefined> {
@@ -357,7 +371,7 @@ class DueRunner<S> extends Runner<S> {
     turn.voter = this.voter;
     turn.isServed = true;
     turn.output.dropsIfFull = true;
-    turn.questions.beginWait = this.#beginAsking;
+    turn.questions.beginWait = this.#slot.beginWait;
     const receive = turn.receive.bind(turn);
     const served: ServeTurn<S> = Object.assign(turn, {
       woke,

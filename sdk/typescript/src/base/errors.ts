@@ -56,8 +56,8 @@ export class HawserError extends Error {
   /** For `conflict`: the current version. */
   declare readonly version?: Version;
   /**
-   * For `not_found`: the recipient of an undeliverable message. For `txn_aborted`: the agent that
-   * voted no.
+   * For `not_found` and the reason `inbox_full`: the recipient of an undeliverable message. For
+   * `txn_aborted`: the agent that voted no.
    */
   declare readonly agent?: string;
   /** For `fenced`: the instance that owns the agent. */

@@ -9,7 +9,7 @@ import type { TagOptions } from "../base/tags.js";
 import type { Version, VersionRef } from "../base/version.js";
 import { apply } from "../codec/delta.js";
 import { decodeJson, type Encoded, isJson } from "../codec/state.js";
-import type { Answer, Call } from "../transport/call.js";
+import { type Answer, type Call, inboxWaitHeader } from "../transport/call.js";
 import type { Connection } from "../transport/connection.js";
 import type { Handle } from "./handle.js";
 import { partOf } from "./message.js";
@@ -25,6 +25,8 @@ export interface Saving extends Encoded, TagOptions {
   consume?: number[];
   /** Messages to other agents. */
   send?: Sending[];
+  /** If false, the save throws at once if the inbox of a recipient is full. */
+  waitsForInbox?: boolean;
 }
 
 /** The difference between a state and the version that its save is based on. */
@@ -60,6 +62,7 @@ export async function saveWithMessages(agent: Handle, saving: Saving, delta: Del
   const { db } = agent;
   const head = headOf(db, agent, saving);
   const write = newWrite(db, agent);
+  if (saving.waitsForInbox === false) write.headers = { ...write.headers, [inboxWaitHeader]: "false" };
   const send = async (part: Bytes[], wait = 0) => {
     const answer = await db.call("POST", "save-all", { ...write, body: join(part), wait });
     return recordVersions(answer, [[agent, saving]])[0] as Version;

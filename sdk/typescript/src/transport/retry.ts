@@ -6,7 +6,7 @@
 import { latin1, random } from "../base/bytes.js";
 import { HawserError, invalid } from "../base/errors.js";
 import { sleep } from "../tasks/waits.js";
-import type { Answer, Attempts, Call } from "./call.js";
+import { type Answer, type Attempts, type Call, inboxWaitHeader } from "./call.js";
 import { Dial } from "./dial.js";
 import { type Exchange, exchange, fetchIdleTime, keepOpen, limitDial, maxBackoff, type Overdue, race } from "./exchange.js";
 import type { Folder } from "./folder.js";
@@ -124,7 +124,7 @@ export class CallProgress {
         this.#record(attempt, result, pin);
         if (result.answer) return result.answer;
         if (this.#transfer.isDeferred || this.#hasNewToken(result.error)) continue;
-        if (result.error.retry === "never") throw result.error;
+        this.#checkTemporary(result.error);
         this.#recordFailure(attempt, result);
         this.#checkRepeatable(result);
         await this.#backOff(result);
@@ -252,6 +252,13 @@ export class CallProgress {
     const rejected = this.#token;
     this.#token = this.#nodes.credentials.headers(0).Authorization;
     return this.#token !== rejected;
+  }
+
+  /** Throws if an error is the call's result, and no fault of the node. */
+  #checkTemporary(error: HawserError): void {
+    if (error.retry === "never") throw error;
+    if (error.reasonCode !== "inbox_full" || this.#headers[inboxWaitHeader] !== "false") return;
+    throw this.#isUnknown ? this.#nodes.giveUp(error, true, true) : error;
   }
 
   /** Records a temporary error, and turns away from the node that has caused it. */

@@ -17,7 +17,7 @@ import { checkQuarantine } from "./quarantine.js";
 const maxClaims = 64; // agents per call
 const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
 const maxDelay = 366 * 86_400_000;
-const maxAsking = 500; // handlers that may wait for answers without a slot, unless the concurrency is higher
+const maxAsking = 500; // handlers that may wait for answers or inboxes without a slot, unless the concurrency is higher
 const pause = 1000; // ms before a failed call is repeated
 const maxQuarantineDelay = 60_000; // max ms until a quarantined agent is checked again
 
@@ -63,6 +63,16 @@ interface WireClaim extends Pick<Grant, "version" | "reason" | "failures"> {
   quarantined?: boolean;
 }
 
+/** A handler's share of its worker's concurrency. */
+export interface Slot {
+  /** Frees the slot during a wait for another agent, until the result is called. It throws unless `mayWait` is true. */
+  beginWait(): () => void;
+  /** Reports whether the handler may wait without its slot. The number of such handlers is limited. */
+  mayWait(): boolean;
+  /** Reports whether the worker would claim another agent. */
+  hasFreeSlot(): boolean;
+}
+
 /** Options for `claimDue`. */
 export interface DueOptions {
   prefix: string;
@@ -83,24 +93,24 @@ export interface DueOptions {
   onDeclined(error: unknown): void;
   /**
    * Handles a claimed agent, and returns the delay in ms until the agent may be due again. It must
-   * not throw. `beginAsking` frees the agent's slot during a wait for an answer, until its result is called.
-   * `hasFreeSlot` reports whether the worker would claim another agent.
+   * not throw.
    */
-  handle(grant: Grant, beginAsking: () => () => void, hasFreeSlot: () => boolean): Promise<number | undefined>;
+  handle(grant: Grant, slot: Slot): Promise<number | undefined>;
 }
 
 /** Handles the due agents below a prefix until the signal aborts, and waits for the running handlers. */
 export async function claimDue(db: LeaseConnection, options: DueOptions): Promise<void> {
   const { concurrency, signal } = options;
   const running = new Map<Hold, Promise<void>>();
-  const asking = new Map<Hold, number>(); // the open questions of each handler that waits for an answer
+  const asking = new Map<Hold, number>(); // the open waits of each handler that has freed its slot
   let onFree = () => {};
   const freeSlots = () => concurrency - running.size + asking.size;
   const hasFreeSlot = () => freeSlots() > 0 && !signal?.aborted;
-  // After the answer, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
-  const beginAsking = (hold: Hold) => {
-    const limit = options.maxWaiting ?? Math.max(maxAsking, concurrency);
-    if (!asking.has(hold) && asking.size >= limit) {
+  const limit = options.maxWaiting ?? Math.max(maxAsking, concurrency);
+  const mayWait = (hold: Hold) => asking.has(hold) || asking.size < limit;
+  // After the wait, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
+  const beginWait = (hold: Hold) => {
+    if (!mayWait(hold)) {
       const detail = `${limit} steps of this worker already wait for answers; a retry of the step gets its answer`;
       throw new HawserError({ code: "unavailable", retry: "backoff", detail });
     }
@@ -123,7 +133,8 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
           await (signal ? unlessAborted(free, signal) : free);
         }
         for (const grant of await claimOnce(db, options, Math.ceil(freeSlots()))) {
-          const work = () => options.handle(grant, () => beginAsking(grant.hold), hasFreeSlot);
+          const slot = { beginWait: () => beginWait(grant.hold), mayWait: () => mayWait(grant.hold), hasFreeSlot };
+          const work = () => options.handle(grant, slot);
           const handled = handle(db, options, grant, work).finally(() => {
             asking.delete(grant.hold);
             running.delete(grant.hold);

@@ -1,0 +1,121 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Served agents whose recipient has a full inbox.
+
+import assert from "node:assert/strict";
+import { after, before, type TestContext, test } from "node:test";
+import { FullInboxes, InboxStillFull, inboxTiming } from "../src/agents/full-inbox.js";
+import { HawserError, type ServeStep } from "../src/index.js";
+import type { Owned } from "../src/store/agent.js";
+import { type Server, startServer } from "../src/testing.js";
+import { longTtl, useLongLeases } from "./leases.js";
+import { until } from "./relay.js";
+
+const maxInbox = 10_000;
+const maxWaiting = 500;
+
+let hawser: Server;
+before(async () => {
+  useLongLeases();
+  inboxTiming.minBlocking = 10;
+  hawser = await startServer();
+});
+after(() => hawser.stop());
+
+/** Sends one message to each name, and creates the recipients. */
+async function sendAll(names: string[]): Promise<void> {
+  const sender = hawser.agent(`filler/${names[0]}`);
+  const data = new TextEncoder().encode("null");
+  for (let from = 0; from < names.length; from += 100) {
+    const send = names.slice(from, from + 100).map((to) => [to, data, undefined, true] as [string, typeof data, undefined, true]);
+    await sender.write({ data, type: "application/json", send });
+  }
+}
+
+function serve(t: TestContext, prefix: string, concurrency: number, step: ServeStep<string[]>) {
+  const [controller, logged] = [new AbortController(), [] as string[]];
+  const options = { start: [], concurrency, ttl: longTtl, signal: controller.signal, log: (line: string) => logged.push(line) };
+  const served = hawser.serve(prefix, step, options);
+  const stop = () => {
+    controller.abort();
+    return served;
+  };
+  t.after(stop);
+  return { logged, stop };
+}
+
+test("a waiting save frees its slot, keeps its result, and ends with the worker", async (t) => {
+  await sendAll(Array(maxInbox).fill("sink"));
+  await sendAll(["crew/a", "crew/b"]);
+  const steps: string[] = [];
+  const { logged, stop } = serve(t, "crew", 1, async (turn) => {
+    await turn.receive();
+    steps.push(turn.agent.name);
+    turn.send("sink", turn.agent.name);
+  });
+  await until(() => steps.length === 2);
+  const sink = hawser.agent("sink");
+  await sink.load();
+  await sink.save(null, { consume: [await sink.receive()] });
+  const unread = async () => [...(await hawser.agent("crew/a").inbox(0, 0)), ...(await hawser.agent("crew/b").inbox(0, 0))];
+  await until(async () => (await unread()).length === 1);
+  await stop();
+  assert.deepEqual(steps.sort(), ["crew/a", "crew/b"]);
+  assert.equal((await unread()).length, 1);
+  assert.equal(logged.length, 1);
+  assert.match(logged.join(), /the inbox of sink is full/);
+});
+
+test("more senders than may wait do not block their hub, and repeat no effect", async (t) => {
+  const senders = Array.from({ length: maxWaiting + 10 }, (_, i) => `fleet/${i}`);
+  await sendAll(Array(maxInbox).fill("fleet/hub"));
+  await sendAll(senders);
+  let [steps, effects, received] = [0, 0, 0];
+  const { logged, stop } = serve(t, "fleet", 4, async (turn) => {
+    const { name } = turn.agent;
+    if (name === "fleet/hub") {
+      await until(() => steps > senders.length, 120); // a sender has given up its result
+      for (let message = await turn.receive(); message; message = await turn.receive()) {
+        const text = message.json<string | null>();
+        if (text) received = turn.state.push(text);
+      }
+      return;
+    }
+    await turn.receive();
+    await turn.effect("search", () => ++effects);
+    steps++;
+    for (const part of ["first", "second"]) turn.send("fleet/hub", `${name} ${part}`);
+  });
+  await until(() => received >= 2 * senders.length, 240);
+  await stop();
+  const found = await hawser.agent("fleet/hub").load<string[]>();
+  for (const name of senders) {
+    const own = found.filter((text) => text.startsWith(`${name} `));
+    assert.deepEqual(own, [`${name} first`, `${name} second`]);
+  }
+  assert.equal(effects, senders.length);
+  assert.deepEqual(logged, [logged.find((line) => line.includes("the inbox of fleet/hub is full"))]);
+});
+
+/** Runs a save of crew/a that gets no place among the waiting handlers, and that succeeds after some refusals. */
+function saveWithoutPlace(recipient: string, firstCode: string): Promise<void> {
+  const codes = [firstCode, "overloaded", "overloaded"];
+  const own = { name: "crew/a", signal: new AbortController().signal, check: () => {} } as Owned;
+  const slot = { mayWait: () => false, beginWait: () => assert.fail("there is no place"), hasFreeSlot: () => false };
+  const attempt = async () => {
+    const code = codes.shift();
+    if (code) throw new HawserError({ code, retry: "backoff", reason_code: "inbox_full" });
+  };
+  return new FullInboxes("crew", undefined, () => {}).save({ own, slot, recipients: [recipient], attempt });
+}
+
+test("a save without a place gives up only for a served recipient, and only if it was not executed", async () => {
+  await assert.rejects(saveWithoutPlace("crew/hub", "overloaded"), InboxStillFull);
+  await saveWithoutPlace("crew2/hub", "overloaded");
+  await saveWithoutPlace("crew/hub", "outcome_unknown");
+});
+
+test("a save does not wait for the agent's own inbox", async () => {
+  await assert.rejects(saveWithoutPlace("crew/a", "overloaded"), { reasonCode: "inbox_full" });
+});
