@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { FullInboxes, InboxStillFull, inboxTiming } from "../src/agents/full-inbox.js";
 import { HawserError, type ServeStep } from "../src/index.js";
 import type { Owned } from "../src/store/agent.js";
@@ -100,8 +101,8 @@ test("more senders than may wait do not block their hub, and repeat no effect", 
 
 /** Runs a save of crew/a that gets no place among the waiting handlers, and that succeeds after some refusals. */
 function saveWithoutPlace(recipient: string, firstCode: string): Promise<void> {
-  const codes = [firstCode, "overloaded", "overloaded"];
-  const own = { name: "crew/a", signal: new AbortController().signal, check: () => {} } as Owned;
+  const codes = [firstCode, "overloaded", "overloaded"]; // their backoffs outlast `minBlocking`
+  const own = { name: "crew/a", check: () => {} } as Owned;
   const slot = { mayWait: () => false, beginWait: () => assert.fail("there is no place"), hasFreeSlot: () => false };
   const attempt = async () => {
     const code = codes.shift();
@@ -114,6 +115,37 @@ test("a save without a place gives up only for a served recipient, and only if i
   await assert.rejects(saveWithoutPlace("crew/hub", "overloaded"), InboxStillFull);
   await saveWithoutPlace("crew2/hub", "overloaded");
   await saveWithoutPlace("crew/hub", "outcome_unknown");
+});
+
+test("saves that wait for one inbox share their retries, and all follow when it has space", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const own = { name: "crew/a", check: () => {} } as Owned;
+  const slot = { mayWait: () => true, beginWait: () => () => {}, hasFreeSlot: () => true };
+  const inboxes = new FullInboxes("crew", undefined, () => {});
+  let isFull = true;
+  let [refused, saved] = [0, 0];
+  const attempt = async () => {
+    if (!isFull) return void saved++;
+    refused++;
+    throw new HawserError({ code: "overloaded", retry: "backoff", reason_code: "inbox_full" });
+  };
+  const advance = async (ms: number) => {
+    for (let passed = 0; passed <= ms; passed += 100) {
+      await setImmediate();
+      t.mock.timers.tick(100);
+    }
+    await setImmediate();
+  };
+  for (let i = 0; i < 100; i++) void inboxes.save({ own, slot, recipients: ["crew/hub"], attempt });
+  await advance(10_000);
+  const before = refused;
+  void inboxes.save({ own, slot, recipients: ["crew/hub"], attempt });
+  await setImmediate();
+  assert.equal(refused, before, "a new save has overtaken the others");
+  assert.ok(refused > 100 && refused < 120, `${refused} attempts were refused`);
+  isFull = false;
+  await advance(inboxTiming.maxBackoff);
+  assert.equal(saved, 101);
 });
 
 test("a save does not wait for the agent's own inbox", async () => {

@@ -5,17 +5,18 @@
 
 import { HawserError } from "../base/errors.js";
 import type { Owned } from "../store/agent.js";
-import { sleep } from "../tasks/waits.js";
 import type { Slot } from "../workers/due.js";
 
 /** The times of the wait, in ms. Tests change them. */
 export const inboxTiming = {
-  minBackoff: 100,
-  maxBackoff: 4000,
+  minBackoff: 200,
+  maxBackoff: 2000,
   /** A save that blocks a slot which its recipient may need gives up after one to three times this long. */
   minBlocking: 1000,
 };
 const placeInterval = 100; // ms between two checks for a place among the waiting handlers
+const stopInterval = 500; // ms between two checks for a stop, once the save has such a place
+const growthInterval = 4; // successful retries after which one more may be in flight
 const maxLogged = 1000; // recipients; further ones are not logged
 
 /** Thrown if a save has stopped waiting for an inbox. The step is repeated later, and has not failed. */
@@ -31,21 +32,29 @@ export interface ServedSave {
   attempt(): Promise<void>;
 }
 
+/** The result of a save that has met a full inbox. */
+interface Refusal {
+  /** Whether an attempt may have been executed. */
+  isUnknown: boolean;
+  /** The agents whose inbox may be the full one. A node before 0.9.0 does not name the recipient. */
+  agents: string[];
+  /** Their names as one text. */
+  recipient: string;
+}
+
 /** Retries the saves of one call of `serve` that meet a full inbox. */
 export class FullInboxes {
   readonly #prefix: string;
   readonly #stop: AbortSignal | undefined;
-  readonly #waits = new Set<Wait>();
   readonly #log: (message: string) => void;
+  /** The queues of waiting saves, by recipient. */
+  readonly #queues = new Map<string, RetryQueue>();
   readonly #logged = new Set<string>();
 
   constructor(prefix: string, stop: AbortSignal | undefined, log: (message: string) => void) {
     this.#prefix = prefix;
     this.#stop = stop;
     this.#log = log;
-    stop?.addEventListener("abort", () => {
-      for (const wait of this.#waits) wait.stop();
-    });
   }
 
   /**
@@ -54,23 +63,39 @@ export class FullInboxes {
    * its inbox. It also throws that error if the worker stops.
    */
   async save(save: ServedSave): Promise<void> {
-    let refusal = await tryOnce(save);
+    // A save does not overtake those that wait, so it spares the nodes a request that they would probably refuse.
+    const full = save.recipients.find((name) => name !== save.own.name && this.#queues.has(name));
+    let refusal = full === undefined ? await tryOnce(save) : refusalBy([full], false);
     if (!refusal) return;
-    const wait = new Wait(save);
-    this.#waits.add(wait);
-    if (this.#stop?.aborted) wait.stop();
+    const wait = new Wait(save, this.#prefix, this.#stop);
     try {
-      for (; refusal; refusal = await tryOnce(save)) {
-        // A node before 0.9.0 does not name the recipient.
-        const full = refusal.agent ? [refusal.agent] : save.recipients;
-        if (full.includes(save.own.name)) throw refusal; // only the agent's next step could drain this inbox
-        const isServed = full.some((name) => `${name.normalize()}/`.startsWith(`${this.#prefix}/`));
-        this.#logOnce([...new Set(full)].join(" or "));
-        await wait.pause(refusal, isServed);
-      }
+      while (refusal) refusal = await this.#retry(save, wait, refusal);
     } finally {
-      this.#waits.delete(wait);
       wait.end();
+    }
+  }
+
+  /** Retries a save for as long as the same inbox refuses it. Returns the refusal of another inbox, if there is one. */
+  async #retry(save: ServedSave, wait: Wait, first: Refusal): Promise<Refusal | undefined> {
+    const { recipient } = first;
+    this.#logOnce(recipient);
+    const queue = this.#queues.get(recipient) ?? new RetryQueue();
+    this.#queues.set(recipient, queue);
+    queue.saves++;
+    try {
+      let refusal: Refusal | undefined = first;
+      while (refusal?.recipient === recipient) {
+        await wait.pause(queue, refusal);
+        refusal = await tryOnce(save).catch((error) => {
+          queue.advance(); // the recipient may be gone, and then the other saves should fail too
+          throw error;
+        });
+      }
+      queue.advance();
+      return refusal;
+    } finally {
+      queue.saves--;
+      if (queue.saves === 0) this.#queues.delete(recipient);
     }
   }
 
@@ -81,67 +106,136 @@ export class FullInboxes {
   }
 }
 
-/** Tries a save, and returns the error if an inbox is full. */
-async function tryOnce({ attempt }: ServedSave): Promise<HawserError | undefined> {
+/** Tries a save, and returns the refusal if an inbox is full. */
+async function tryOnce({ own, attempt, recipients }: ServedSave): Promise<Refusal | undefined> {
   try {
     await attempt();
     return undefined;
   } catch (error) {
     if (!(error instanceof HawserError) || error.reasonCode !== "inbox_full") throw error;
-    return error;
+    const agents = error.agent ? [error.agent] : [...new Set(recipients)];
+    if (agents.includes(own.name)) throw error; // only the agent's next step could drain this inbox
+    return refusalBy(agents, error.code === "outcome_unknown");
+  }
+}
+
+function refusalBy(agents: string[], isUnknown: boolean): Refusal {
+  return { isUnknown, agents, recipient: agents.join(" or ") };
+}
+
+/**
+ * Gives the saves that wait for one inbox their turns to retry. They share one backoff, because the
+ * retries of hundreds of saves would slow the recipient down.
+ */
+class RetryQueue {
+  /** The number of saves that wait in this queue, or have their turn. */
+  saves = 0;
+  /** The functions that begin the turn of each waiting save, oldest first. */
+  readonly #waiting = new Set<() => void>();
+  #backoff = inboxTiming.minBackoff;
+  #advances = 0; // since the last backoff
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  add(beginTurn: () => void): void {
+    this.#waiting.add(beginTurn);
+    if (!this.#timer) this.#schedule();
+  }
+
+  remove(beginTurn: () => void): void {
+    this.#waiting.delete(beginTurn);
+    if (this.#waiting.size === 0) this.#schedule();
+  }
+
+  /** Records that the inbox has not refused a save. The next save follows at once, and sometimes a second one. */
+  advance(): void {
+    this.#backoff = inboxTiming.minBackoff;
+    this.#advances++;
+    this.#beginTurns(this.#advances % growthInterval === 0 ? 2 : 1);
+  }
+
+  #beginTurns(count: number): void {
+    for (let left = count; left > 0; left--) {
+      const [oldest] = this.#waiting;
+      if (!oldest) break;
+      this.#waiting.delete(oldest);
+      oldest();
+    }
+    this.#schedule();
+  }
+
+  /** Restarts the backoff, or ends it if no save waits. */
+  #schedule(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    if (this.#waiting.size === 0) return;
+    const probe = () => {
+      this.#advances = 0;
+      this.#backoff = Math.min(2 * this.#backoff, inboxTiming.maxBackoff);
+      this.#beginTurns(1);
+    };
+    this.#timer = setTimeout(probe, this.#backoff * (0.5 + Math.random() / 2));
   }
 }
 
 /** The pauses of one save. */
 class Wait {
-  readonly #slot: Slot;
-  readonly #own: Owned;
-  readonly #stopped = new AbortController();
-  readonly #signal: AbortSignal;
+  readonly #save: ServedSave;
+  readonly #prefix: string;
+  readonly #stop: AbortSignal | undefined;
   readonly #blockingEnd = performance.now() + inboxTiming.minBlocking * (1 + 2 * Math.random());
-  #backoff = inboxTiming.minBackoff;
   /** Whether an attempt may have been executed. */
   #isUnknown = false;
   /** Takes the slot again. It is set while the save has a place among the waiting handlers. */
   #leave: (() => void) | undefined;
+  /** Ends the current sleep. */
+  #wake = () => {};
 
-  constructor({ own, slot }: ServedSave) {
-    this.#own = own;
-    this.#slot = slot;
-    this.#signal = AbortSignal.any([own.signal, this.#stopped.signal]);
+  constructor(save: ServedSave, prefix: string, stop: AbortSignal | undefined) {
+    this.#save = save;
+    this.#prefix = prefix;
+    this.#stop = stop;
   }
 
-  /** Waits until the next attempt, or throws if there should be none. `isServed` refers to the recipient. */
-  async pause(refusal: HawserError, isServed: boolean): Promise<void> {
-    this.#isUnknown ||= refusal.code === "outcome_unknown";
-    const mayGiveUp = isServed && !this.#isUnknown;
-    const end = performance.now() + this.#backoff * (0.5 + Math.random() / 2);
-    this.#backoff = Math.min(2 * this.#backoff, inboxTiming.maxBackoff);
-    while (!this.#takePlace() && performance.now() < end) {
-      if (mayGiveUp && performance.now() >= this.#blockingEnd) throw new InboxStillFull(refusal.message);
-      await this.#sleep(Math.min(placeInterval, end - performance.now()), refusal);
+  /** Waits for the save's next turn in a queue, or throws if there should be none. */
+  async pause(queue: RetryQueue, { isUnknown, agents, recipient }: Refusal): Promise<void> {
+    this.#isUnknown ||= isUnknown;
+    const isServed = agents.some((name) => `${name.normalize()}/`.startsWith(`${this.#prefix}/`));
+    const giveUpAt = isServed && !this.#isUnknown ? this.#blockingEnd : Number.POSITIVE_INFINITY;
+    let hasTurn = false;
+    const beginTurn = () => {
+      hasTurn = true;
+      this.#wake();
+    };
+    queue.add(beginTurn);
+    try {
+      while (!hasTurn) {
+        this.#save.own.check();
+        const hasPlace = this.#takePlace();
+        const isBlocking = !hasPlace && performance.now() >= giveUpAt;
+        if (isBlocking || this.#stop?.aborted)
+          throw new InboxStillFull(`the inbox of ${recipient} is full; the step will run again`);
+        await this.#sleep(hasPlace ? stopInterval : placeInterval);
+      }
+    } finally {
+      queue.remove(beginTurn);
     }
-    await this.#sleep(end - performance.now(), refusal);
   }
 
   /** Frees the slot if another handler may wait, and reports whether the slot is free. */
   #takePlace(): boolean {
-    if (!this.#leave && this.#slot.mayWait()) this.#leave = this.#slot.beginWait();
+    const { slot } = this.#save;
+    if (!this.#leave && slot.mayWait()) this.#leave = slot.beginWait();
     return this.#leave !== undefined;
   }
 
-  async #sleep(ms: number, refusal: HawserError): Promise<void> {
-    try {
-      await sleep(Math.max(ms, 0), this.#signal);
-    } catch {
-      this.#own.check();
-      throw new InboxStillFull(refusal.message);
-    }
-  }
-
-  /** Makes the current pause and all later ones throw. */
-  stop(): void {
-    this.#stopped.abort();
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, ms);
+      this.#wake = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
   }
 
   end(): void {
