@@ -333,6 +333,7 @@ export class LeaseKeeper {
   readonly #transport: Transport;
   readonly #late: number;
   readonly #client = clients++;
+  #pauseEnd = 0; // the time at which the loop's latest pause ends
   readonly #holds = new Map<Hold, string | undefined>(); // maps each claim or lock to the health report last sent to the renewer thread
   #running = false;
   #isReporting = false; // whether #sendReports is running
@@ -350,7 +351,8 @@ export class LeaseKeeper {
   add(held: Hold): void {
     this.#holds.set(held, undefined);
     this.report(held);
-    this.#wake(); // the new lease may expire before the others
+    // Each waking checks all leases, which would be quadratic for a worker that keeps claiming agents.
+    if (performance.now() + this.#nextDelay(held) < this.#pauseEnd) this.#wake();
     if (!this.#running) void this.#run();
   }
 
@@ -402,8 +404,9 @@ export class LeaseKeeper {
     return Math.min(next, held.left, -since(held.times.get("due")));
   }
 
-  /** Sleeps for `ms`. It wakes early if a claim or lock is added, or if the last one is removed. */
+  /** Sleeps for `ms`. It wakes early if a new lease is due sooner, or if the last lease is removed. */
   #pause(ms: number): Promise<void> {
+    this.#pauseEnd = performance.now() + ms;
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, ms);
       this.#wake = () => {
