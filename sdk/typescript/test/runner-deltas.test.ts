@@ -89,6 +89,20 @@ for (const [variant, options] of Object.entries(variants)) {
   }
 }
 
+test("run keeps the layout beyond the caches, and so sends deltas to a local node too", async (t) => {
+  fillCaches(t);
+  const { db, relay } = await connect(t);
+  db.sendsDeltas = false;
+  const expected = await createChat("local", 100, 4);
+  const step = async (turn: Turn<Chat>) => {
+    await chatStep(turn);
+    return turn.state.steps === expected.steps ? done : undefined;
+  };
+  await db.run("local", step, { start });
+  assert.deepEqual(formsOf(relay), ["whole", "delta", "delta", "delta"]);
+  assert.deepEqual(await hawser.agent("local").load(), expected);
+});
+
 test("serve sends deltas beyond the caches", async (t) => {
   fillCaches(t);
   const { db, relay } = await connect(t);

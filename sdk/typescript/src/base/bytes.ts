@@ -5,6 +5,7 @@ import { builtin } from "./runtime.js";
 
 export type Bytes = Uint8Array<ArrayBuffer>;
 
+const nodeBuffer = builtin?.("node:buffer");
 const hexDigits = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 /** Returns bytes as hex digits. */
@@ -33,7 +34,21 @@ export function base64(bytes: Uint8Array): string {
 
 /** Decodes base64. */
 export function fromBase64(text: string): Bytes {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+  const characters = atob(text);
+  const bytes = new Uint8Array(characters.length);
+  // Uint8Array.from with a callback takes twenty times as long, and a served agent's state arrives in base64.
+  for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
+  return bytes;
+}
+
+/** Returns the length of the whole chunks with which both arrays begin, or 0 if the runtime cannot compare them quickly. */
+export function commonChunks(a: Uint8Array, b: Uint8Array, chunk: number): number {
+  let same = 0;
+  for (let end = chunk; end <= Math.min(a.length, b.length); end += chunk) {
+    if (nodeBuffer?.Buffer.compare(a.subarray(same, end), b.subarray(same, end)) !== 0) break;
+    same = end;
+  }
+  return same;
 }
 
 /** Concatenates byte arrays. */

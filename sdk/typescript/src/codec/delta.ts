@@ -3,12 +3,13 @@
 
 // Differences between two versions of a state, in the format of internal/codec/delta/FORMAT.md.
 
-import { type Bytes, join } from "../base/bytes.js";
+import { type Bytes, commonChunks, join } from "../base/bytes.js";
 
 export const deltaType = "application/vnd.hawser.delta";
 const anchor = 16; // bytes in an anchor: a piece of `base` that is searched for in `state` to realign the two after a change
 const firstReach = 16; // bytes from a change to the first search anchor; each further anchor is four times as far away
 const maxInserted = 1 << 20;
+const compareChunk = 4 << 10; // bytes that the runtime compares at once in a long unchanged range
 const maxCopies = 1000;
 const maxProbes = 1 << 20; // max positions to compare while searching for matches; this many take 0.3 s
 const minSearched = 1 << 10; // min bytes between two ranges known to be unchanged for the encoder to search between them
@@ -146,7 +147,10 @@ function find(state: Bytes, wanted: Bytes, from: number, to: number, probes: { l
 /** Returns the length of the common prefix of a[i:] and b[j:]. */
 function commonPrefix(a: Bytes, i: number, b: Bytes, j: number): number {
   const max = Math.min(a.length - i, b.length - j);
+  const first = Math.min(max, compareChunk);
   let same = 0;
+  while (same < first && a[i + same] === b[j + same]) same++;
+  if (same === compareChunk) same += commonChunks(a.subarray(i + same), b.subarray(j + same), compareChunk);
   while (same < max && a[i + same] === b[j + same]) same++;
   return same;
 }

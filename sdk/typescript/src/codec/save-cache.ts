@@ -4,7 +4,7 @@
 // Remembers the last save of a handle, so that the next save encodes, hashes and sends only the changes.
 
 import type { Hash } from "node:crypto";
-import { type Bytes, sha256 } from "../base/bytes.js";
+import { type Bytes, commonChunks, sha256 } from "../base/bytes.js";
 import { builtin } from "../base/runtime.js";
 import { type Copy, difference } from "./delta.js";
 import { decodeChanges, encodeChanges, type Layout, memoryOf } from "./layout.js";
@@ -14,6 +14,9 @@ import { decode, type Encoded, encode, json } from "./state.js";
 export const cacheLimits = {
   /** The largest state that is cached. */
   maxState: 64 << 20,
+  /** The smallest and the largest state in which a save to a remote node searches for unchanged bytes. */
+  minSearched: 16 << 10,
+  maxSearched: 16 << 20,
   /** The max total size of all save caches in the process, apart from pinned contents. */
   maxBytes: 256 << 20,
   /**
@@ -25,7 +28,6 @@ export const cacheLimits = {
 
 const none: Bytes = new Uint8Array(0);
 const nodeCrypto = builtin?.("node:crypto");
-const nodeBuffer = builtin?.("node:buffer");
 
 type Pinned = "nothing" | "base" | "all";
 
@@ -94,7 +96,8 @@ export class SaveCache {
    */
   async sha256(data: Bytes): Promise<Uint8Array> {
     const last = this.#hashed;
-    const same = this.base && data.length <= cacheLimits.maxState ? commonChunks(last?.data ?? this.base, data) : 0;
+    const { maxState, hashChunk } = cacheLimits;
+    const same = this.base && data.length <= maxState ? commonChunks(last?.data ?? this.base, data, hashChunk) : 0;
     this.#hashed = undefined;
     // Hash from the start; `sha256` moves large states to another thread.
     if (!nodeCrypto || same <= data.length / 2) return sha256(data);
@@ -147,17 +150,6 @@ export class SaveCache {
     this.#entry ??= { bytes: 0, cache: typeof WeakRef === "function" ? new WeakRef(this) : { deref: () => this } };
     charge(this.#entry, bytes);
   }
-}
-
-/** Returns the length of the whole chunks with which both states begin, or 0 if the runtime cannot compare them quickly. */
-function commonChunks(a: Bytes, b: Bytes): number {
-  const { hashChunk } = cacheLimits;
-  let same = 0;
-  for (let end = hashChunk; end <= Math.min(a.length, b.length); end += hashChunk) {
-    if (nodeBuffer?.Buffer.compare(a.subarray(same, end), b.subarray(same, end)) !== 0) break;
-    same = end;
-  }
-  return same;
 }
 
 interface BudgetEntry {

@@ -8,7 +8,7 @@ import { type AgentInfo, type Diff, labelFilter, labelHeader, lastSave, type Ver
 import { type Wake, wakeLabels } from "../base/wake.js";
 import { deltaType } from "../codec/delta.js";
 import type { IfChanged } from "../codec/recorded.js";
-import { SaveCache } from "../codec/save-cache.js";
+import { cacheLimits, SaveCache } from "../codec/save-cache.js";
 import { decode, type Encoded, encode, json } from "../codec/state.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js";
 import { inEffect } from "../tasks/watched.js";
@@ -28,12 +28,6 @@ import { KnownVersion, schemaDropped, skipped, warnOnce } from "./hazards.js";
 import { answers, Message } from "./message.js";
 import { warnAboutRemaining } from "./remaining.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
-
-// A save searches the previous state for matching bytes to build a delta only if the state has at
-// least this many bytes and the node is remote. The JSON encoder finds some deltas without a
-// search, and a save without messages sends those to local nodes too.
-const minDelta = 16 << 10;
-const maxDelta = 16 << 20; // max bytes of a state that a save searches to build a delta
 
 /** Options for `Agent.save`. */
 export interface SaveOptions extends TagOptions {
@@ -136,9 +130,12 @@ export class Agent {
     this.cache.keep(state, this.#maySearch(state?.length ?? 0));
   }
 
-  /** Reports whether searching for a delta against a state of `size` bytes is worth its CPU time. */
+  /**
+   * Reports whether searching for a delta against a state of `size` bytes is worth its CPU time. The JSON
+   * encoder finds some deltas without a search, and those are sent to local nodes too.
+   */
   #maySearch(size: number): boolean {
-    return this.db.sendsDeltas && size >= minDelta && size <= maxDelta;
+    return this.db.sendsDeltas && size >= cacheLimits.minSearched && size <= cacheLimits.maxSearched;
   }
 
   /**
@@ -178,8 +175,8 @@ export class Agent {
     const what = () => JSON.stringify([labels, schema, tags, order, consume, send.map(([to, payload]) => [to, base64(payload)])]);
     for (;;) {
       try {
-        if (hasMessages) return await this.#saveWithMessages(saving, digest);
-        return this.#recordVersion(await this.#put(saving, digest, overwrite), data);
+        if (!hasMessages) return this.#recordVersion(await this.#put(saving, digest, overwrite), data);
+        return await saveWithMessages(this, saving, triesDeltas(this.db) ? this.#delta(data, digest) : undefined);
       } catch (error) {
         const parent = this.#head;
         if (hasCode(error, "outcome_unknown")) this.#lostSave = { parent, sha256: hex(digest), what: what() };
@@ -207,12 +204,6 @@ export class Agent {
     // Allow time for the full size of both states. Even for a short delta, the node restores the
     // base state and rebuilds the whole new state.
     return data && { data, sha256: hex(digest), wait: timeFor(baseSize + state.length) };
-  }
-
-  /** Saves a state with messages. A local node gets the whole state, which it saves faster. */
-  #saveWithMessages(saving: Saving, digest: Uint8Array): Promise<Version> {
-    const maySendDelta = this.db.sendsDeltas && triesDeltas(this.db);
-    return saveWithMessages(this, saving, maySendDelta ? this.#delta(saving.data, digest) : undefined);
   }
 
   /** Sends a state, in full or as a delta against the previous state. */
