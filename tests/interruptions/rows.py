@@ -160,7 +160,7 @@ PROGRAMS = {
         peer=scenes.send,
         cue=INBOX,
         sends_delta=True,
-        languages=("python",),
+        languages=("python", "typescript"),
     ),
     "run_standby": Program(
         "step",

@@ -8,7 +8,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { done, Hawser, HawserError, type RunOptions, type ServeTurn, type Turn, VoteNo } from "../src/index.js";
 
-type State = { n: number; answer?: unknown };
+type State = { n: number; answer?: unknown; log?: unknown[] };
 
 const [name = "", timeoutSeconds, ttlSeconds] = process.argv.slice(2);
 const timeout = 1000 * Number(timeoutSeconds);
@@ -111,6 +111,15 @@ const functions: Record<string, () => Promise<unknown>> = {
       await turn.stream(message.json());
       turn.send("b", "done");
     }),
+  async chat() {
+    db.sendsDeltas = true; // as for a remote node
+    const { n } = await runOnce(async (turn) => {
+      turn.state.log?.push((await turn.receive()).json());
+      turn.state.n += await turn.effect("e", () => count("effect"));
+      turn.send("b", "done");
+    });
+    return n;
+  },
   ask: () =>
     runOnce(async (turn) => {
       const answer = await turn.ask("p", "May I?");
