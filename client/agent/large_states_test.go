@@ -109,6 +109,15 @@ func (c *crowd) add(n int) {
 	c.peak = max(c.peak, c.now)
 }
 
+// takePeak returns the highest number since its last call.
+func (c *crowd) takePeak() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	peak := c.peak
+	c.peak = 0
+	return peak
+}
+
 // compute stays runnable while the scheduler runs all other goroutines many times.
 func (c *crowd) compute() {
 	c.add(1)
@@ -152,8 +161,8 @@ func TestRun_LimitsTheCodingOfLargeStates(t *testing.T) {
 				close(f.modelReturns)
 				f.awaitSteps(1)
 				f.transact()
-				if got := coders.peak <= few; got != isLimited {
-					t.Errorf("%d states were coded at once; want a limit of %d: %t", coders.peak, few, isLimited)
+				if peak := coders.takePeak(); (peak <= few) != isLimited {
+					t.Errorf("%d states were coded at once; want a limit of %d: %t", peak, few, isLimited)
 				}
 			})
 		})
@@ -173,11 +182,11 @@ func TestRun_LimitsStatesThatBecomeLarge(t *testing.T) {
 		f.awaitSteps(0)
 		f.modelReturns <- struct{}{}
 		eventually(t, "the first save", func() bool { return f.saved.Load() == 1 })
-		coders.peak = 0
+		coders.takePeak()
 		close(f.modelReturns)
 		f.awaitSteps(1)
-		if coders.peak > few {
-			t.Errorf("%d states were coded at once, want at most %d", coders.peak, few)
+		if peak := coders.takePeak(); peak > few {
+			t.Errorf("%d states were coded at once, want at most %d", peak, few)
 		}
 	})
 }
