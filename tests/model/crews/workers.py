@@ -49,6 +49,7 @@ class Workers:
         self._reports: list[Report] = []
         stage.listen(self._hold)
         shutil.copy(HERE / "worker" / "main.mjs", stage.folder)
+        shutil.copy(HERE.parent / "deltas.mjs", stage.folder)
         (stage.folder / "node_modules").mkdir()
         (stage.folder / "node_modules" / "hawserdb").symlink_to(toolchain.typescript_package())
 

@@ -54,6 +54,7 @@ class Crew:
         self._read = dict.fromkeys(members, 0)  # characters of each log
         stage.listen(self._hold)
         shutil.copy(HERE / "worker" / "main.mjs", stage.folder)
+        shutil.copy(HERE.parent / "deltas.mjs", stage.folder)
         (stage.folder / "node_modules").mkdir()
         (stage.folder / "node_modules" / "hawserdb").symlink_to(toolchain.typescript_package())
 

@@ -5,6 +5,7 @@
 
 import { connect } from "node:net";
 import { done, Hawser } from "hawserdb";
+import { sendDeltas } from "./deltas.mjs"; // the test copies it beside this file
 
 const STEP_LIMIT = 3_600_000; // the world may hold a step for a whole plan
 
@@ -57,6 +58,6 @@ async function run(agent) {
 }
 
 const [ttl, prefix, ...agents] = process.argv.slice(2);
-const hawser = new Hawser();
+const hawser = sendDeltas(new Hawser());
 const options = { start: [], ttl: 1000 * ttl, stepLimit: STEP_LIMIT };
 await Promise.all([...agents.map(run), hawser.serve(prefix, step, options)]);

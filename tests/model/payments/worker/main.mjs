@@ -6,6 +6,7 @@
 import { connect } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { Hawser, VoteNo } from "hawserdb";
+import { sendDeltas } from "./deltas.mjs"; // the test copies it beside this file
 
 const TTL = 60_000;
 const LONG = 300_000; // no step or transfer may expire on a busy machine
@@ -82,4 +83,5 @@ async function prepare(state, request) {
 
 const check = (state) => !state.spoiled && state.receipts.every(({ txn }) => txn !== rejected);
 
-await new Hawser()[mode](agent, step, { start: {}, prepare, check, ttl: TTL, stepLimit: LONG, log: console.error });
+const hawser = sendDeltas(new Hawser());
+await hawser[mode](agent, step, { start: {}, prepare, check, ttl: TTL, stepLimit: LONG, log: console.error });
