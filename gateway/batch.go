@@ -63,7 +63,7 @@ type saveAllRequest struct {
 	space
 	claiming
 	carrying
-	InboxWait *bool           `header:"Hawser-Inbox-Wait" doc:"false: fail at once if the inbox of a recipient is full, instead of retrying until the request times out. Nodes before 0.9.0 ignore it"`
+	InboxWait *bool           `header:"Inbox-Wait" doc:"false: fail at once if the inbox of a recipient is full, instead of retrying until the request times out. Nodes before 0.9.0 ignore it"`
 	Key       *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts"`
 	Attempt   uint64          `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
 	Instance  string          `header:"Hawser-Instance" doc:"name of the saving process"`

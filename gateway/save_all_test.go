@@ -102,7 +102,7 @@ func TestSaveAll_FullInbox(t *testing.T) {
 			}
 		}
 		body := part(`"agent":"x","send":[{"agent":"hub"}]`, "{}")
-		for header, wantsWait := range map[string]bool{"Hawser-Inbox-Wait: false": false, "Hawser-Instance: plain": true} {
+		for header, wantsWait := range map[string]bool{"Inbox-Wait: false": false, "Hawser-Instance: plain": true} {
 			var problem struct {
 				Agent  string
 				Reason string `json:"reason_code"`

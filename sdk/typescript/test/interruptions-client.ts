@@ -139,6 +139,7 @@ const functions: Record<string, () => Promise<unknown>> = {
       await turn.receive();
       if (count("step") === 1) throw outage();
       turn.state.n++;
+      turn.send("b", "done"); // such a save has a header that older nodes must ignore
       return true;
     }),
   served_vote() {

@@ -3,8 +3,11 @@
 
 // The options of a call to the HTTP API, and its response.
 
-/** With the value "false", neither the node nor the transport retries a save that meets a full inbox. */
-export const inboxWaitHeader = "Hawser-Inbox-Wait";
+/**
+ * With the value "false", neither the node nor the transport retries a save that meets a full inbox. The name
+ * lacks the prefix "Hawser-", because older nodes refuse unknown headers with that prefix.
+ */
+export const inboxWaitHeader = "Inbox-Wait";
 
 /** Waits for a place, and returns an idempotent function that frees it. It throws if the signal aborts. */
 export type Admit = (signal: AbortSignal | undefined) => Promise<() => void>;

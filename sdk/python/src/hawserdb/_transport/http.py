@@ -52,7 +52,7 @@ OVERRUN = 0.25
 _NAME_MISMATCH = (62, 64)
 REFUSED_WAIT_INTERVAL = 60.0  # min seconds between two warnings of a client about refused waits
 # With the value "false", neither the node nor the transport waits for space in a full inbox.
-INBOX_WAIT = "Hawser-Inbox-Wait"
+INBOX_WAIT = "Inbox-Wait"
 _SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
 # The requests whose second execution is harmful, and which no node recognizes as a retry.
 _SENT_ONCE = re.compile(r"POST (erase/|undelete/|open/|resolve/|clock/advance$)|DELETE retention$")
