@@ -10,6 +10,7 @@ import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { done, Hawser } from "../src/index.js";
 import { startServer } from "../src/testing.js";
+import { send } from "../src/transport/send.js";
 import { useLongLeases } from "./leases.js";
 import { relayTo, until } from "./relay.js";
 
@@ -141,15 +142,30 @@ test("loads that turn out large and slow take turns", async (t) => {
   const begun = 1000; // bytes; so few that the rest takes a whole place
   for (const response of first) response.writeHead(200, { "Content-Length": large.length }).write(large.subarray(0, begun));
   await callSmall(db);
-  skip(1000);
+  skip(2 * patient); // an aborted download gets its whole timeout again
   for (const response of first) response.write(large.subarray(0, begun));
   await until(() => open().length === places);
   await callSmall(db);
   assert.equal(held.length, 0);
   for (const response of open()) response.end(large.subarray(2 * begun));
   await until(() => held.length === places);
+  held.pop()?.destroy(); // only a call with time left is retried
+  await until(() => held.length === places);
   for (const response of held) response.end(large);
   for (const { body } of await Promise.all(loads)) assert.equal(body.length, large.length);
+});
+
+test("an abort during a download yields no truncated body", async (t) => {
+  const { url, held } = await startNode(t);
+  const stop = new AbortController();
+  const replying = send({ method: "GET", url, headers: {}, body: undefined, signal: stop.signal });
+  await until(() => held.length === 1);
+  const [response] = held as [ServerResponse];
+  response.cork(); // the client receives all chunks at once
+  for (const chunk of ["one", "two"]) response.write(chunk);
+  response.end();
+  const reply = await replying;
+  await assert.rejects(reply.bytes(() => stop.abort()));
 });
 
 test("runners restore large states in turns", async (t) => {

@@ -135,9 +135,13 @@ export class CallProgress {
     }
   }
 
-  /** Waits until a large transfer may begin. The wait does not count toward the timeout. */
+  /**
+   * Waits until a large transfer may begin. The wait does not count toward the timeout. Neither does a
+   * download that was aborted only to wait for its turn.
+   */
   async #waitForPlace(): Promise<void> {
     const began = performance.now();
+    if (this.#transfer.isDeferred) this.#end = Math.max(this.#end, began + this.#timeout + this.#extra);
     await this.#transfer.enter(this.#call.signal);
     this.#end += performance.now() - began;
   }

@@ -150,7 +150,8 @@ function overHttp(): typeof byHttp {
                 parts.push(part);
                 onChunk?.(part.length);
               });
-              response.once("end", () => resolve(join(parts)));
+              // After an abort, Node.js drops the buffered chunks, but still ends a response that it has received whole.
+              response.once("end", () => (signal.aborted ? reject(signal.reason) : resolve(join(parts))));
               response.once("error", reject);
             }),
           chunks: () => response,
