@@ -21,7 +21,7 @@ const (
 	// Each change repeats its whole path, so the paths of a result share a budget of bytes. It is
 	// minPathBytes, plus the length of both states up to maxInputPathBytes, plus pathBytesPerChange
 	// for each reported change.
-	minPathBytes, maxInputPathBytes, pathBytesPerChange = 1 << 20, 8 << 20, 256
+	minPathBytes, maxInputPathBytes, pathBytesPerChange = 8 << 20, 8 << 20, 256
 )
 
 // walk is one comparison of two valid JSON documents.
