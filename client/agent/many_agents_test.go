@@ -337,8 +337,9 @@ func TestRun_WarnsOfARefusedWait(t *testing.T) {
 type movingPool struct {
 	cluster *hawsertest.Cluster
 	// stepTime is the duration of the first step of each agent whose name begins with "crew/busy".
-	stepTime time.Duration
-	cutLines lineCounter
+	stepTime  time.Duration
+	cutLines  lineCounter
+	slowLines lineCounter
 
 	mu     sync.Mutex
 	owners map[string]string
@@ -349,7 +350,8 @@ func startMovingPool(t *testing.T, stepTime time.Duration, names ...string) *mov
 	t.Helper()
 	p := &movingPool{
 		cluster: simtest.StartCluster(t, 1, simtest.InMemory), stepTime: stepTime,
-		cutLines: lineCounter{text: "a step is cut"}, owners: map[string]string{},
+		cutLines: lineCounter{text: "a step is cut"}, slowLines: lineCounter{text: "a move waits"},
+		owners: map[string]string{},
 	}
 	for _, name := range names {
 		if _, err := p.cluster.Client().Agent(name).Save(t.Context(), []byte("{}")); err != nil {
@@ -368,6 +370,7 @@ func (p *movingPool) join(t *testing.T, instance string) (leave func()) {
 	pool := agent.Pool[tally]{Prefix: "crew", TTL: time.Minute, New: func(name string) (agent.Config[tally], agent.Step[tally]) {
 		return agent.Config[tally]{Logger: p.cutLines.logger()}, p.step(name, instance)
 	}}
+	pool.Logger = p.slowLines.logger()
 	ctx, cancel := context.WithCancel(t.Context())
 	var member sync.WaitGroup
 	member.Go(func() {
@@ -425,15 +428,25 @@ func (p *movingPool) expect(t *testing.T, moved, cut int) {
 	}
 }
 
-// Claim: a new member gets the waiting agents at once, and further agents after their steps.
-func TestRunPool_MovesWaitingAgentsFirst(t *testing.T) {
+// Claim: a new member gets busy agents too, each after its step, although enough agents wait. Each move that
+// waits for its step is logged. Method: half of 40 agents are busy; a random choice of 20 agents takes only
+// waiting ones, or only busy ones, once in 10^10 runs.
+func TestRunPool_MovesBusyAgentsToo(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		p := startMovingPool(t, time.Minute, "crew/busy1", "crew/busy2", "crew/busy3", "crew/busy4", "crew/idle1", "crew/idle2")
+		var names []string
+		for i := range 20 {
+			names = append(names, fmt.Sprint("crew/busy", i), fmt.Sprint("crew/idle", i))
+		}
+		p := startMovingPool(t, time.Minute, names...)
 		p.join(t, "first")
 		p.join(t, "second")
-		p.expect(t, 2, 0)
+		slow := int(p.slowLines.count.Load())
+		if slow == 0 || slow == 20 {
+			t.Errorf("%d of 20 moves wait for a step, want some", slow)
+		}
+		p.expect(t, 20-slow, 0)
 		time.Sleep(time.Minute)
-		p.expect(t, 3, 0)
+		p.expect(t, 20, 0)
 	})
 }
 
@@ -466,6 +479,9 @@ func TestRunPool_CutsEndlessSteps(t *testing.T) {
 		}
 		if cut := p.cutLines.count.Load(); cut != 2 {
 			t.Errorf("%d cut steps are logged, want 2", cut)
+		}
+		if slow := p.slowLines.count.Load(); slow != 1 {
+			t.Errorf("%d slow moves are logged, want 1", slow)
 		}
 	})
 }

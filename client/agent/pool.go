@@ -44,7 +44,8 @@ type Pool[S any] struct {
 	// OnError is called when an agent's run fails. The agent is restarted within 1 s, with a backoff
 	// of up to a minute. OnError must not block.
 	OnError func(name string, err error)
-	// Logger receives a log entry for each failed run of an agent. If nil, slog.Default() is used.
+	// Logger receives a log entry for each failed run of an agent, and for each slow move. If nil,
+	// slog.Default() is used.
 	Logger *slog.Logger
 }
 
@@ -67,8 +68,8 @@ const (
 // each agent, and returns nil.
 //
 // The members of a pool discover each other through locks, and all have equal shares. A member with
-// too few agents claims free ones. A member with too many releases some: first those that wait,
-// and then others, each after its current step. That step gets ten minutes and then Config.Grace.
+// too few agents claims free ones. A member with too many releases some at random, each after
+// its current step. That step gets ten minutes and then Config.Grace, and a slow move is logged.
 // A new member therefore gets its share, and the agents of a dead member resume elsewhere
 // after one TTL. As with [Run], each agent's claim ensures that no two processes run it at once.
 //
@@ -345,5 +346,15 @@ func (f *poolRunner[S]) runOne(ctx context.Context, name string, m *pooledAgent,
 	if err := m.claim.Do(ctx, r.restoring.Begin); err != nil {
 		return err
 	}
+	grace := cmp.Or(cfg.Grace, defaultGrace)
+	defer context.AfterFunc(ctx, func() { f.warnOfSlowMove(name, m, grace) })()
 	return run(ctx, r)
+}
+
+// warnOfSlowMove logs a warning unless an agent that was asked to move stops within grace.
+func (f *poolRunner[S]) warnOfSlowMove(name string, m *pooledAgent, grace time.Duration) {
+	if async.Sleep(m.halting, grace) {
+		f.Logger.Warn("pool: a move waits for the agent's step; return from the step sooner, or wait with Turn.Message",
+			"agent", name, "grace", grace, "limit", maxMoveDelay)
+	}
 }

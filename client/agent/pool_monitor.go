@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -225,8 +226,8 @@ func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 }
 
 // shrink moves unmarked agents away until this member runs no more than the given number of them. It
-// begins with the agents whose move costs least. Finished agents move in proportion, or a new member
-// would get only those.
+// picks live agents at random, so that a new member gets its share of the busy ones. Finished agents move
+// in proportion, or a new member would get only those.
 func (w *poolMonitor[S]) shrink(part int) {
 	var live, finished []*pooledAgent
 	for name, m := range w.running {
@@ -247,50 +248,27 @@ func (w *poolMonitor[S]) shrink(part int) {
 		m.move()
 		surplus--
 	}
-	for maxActivity := activityNone; maxActivity <= activityWorking; maxActivity++ {
-		for _, m := range live {
-			if surplus > 0 && !m.stopped && m.activity() <= maxActivity {
-				m.move()
-				surplus--
-			}
-		}
+	rand.Shuffle(len(live), func(i, j int) { live[i], live[j] = live[j], live[i] })
+	for _, m := range live[:surplus] {
+		m.move()
 	}
 }
 
-// activity describes what an agent does. A lower value means that a move costs less.
-type activity int
-
-const (
-	activityNone    activity = iota // the agent has not started, or has failed
-	activityWaiting                 // the agent waits for a message, an answer or the end of an outage
-	activityWorking
-)
-
-func (m *pooledAgent) activity() activity {
-	if tracker := m.tracker.Load(); tracker != nil {
-		return tracker.activity()
-	}
-	return activityNone
-}
-
-func (v *statusTracker) activity() activity {
+// isWorking reports whether the agent has started, and waits neither for a message, nor for an answer, nor
+// for the end of an outage.
+func (v *statusTracker) isWorking() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	isInWait := !v.waiting.IsZero() && v.calls.effects == 0
 	isInBackoff := v.began.IsZero() && v.status.WaitsFor != ""
-	switch {
-	case v.status.State != "active":
-		return activityNone
-	case isInWait || isInBackoff:
-		return activityWaiting
-	}
-	return activityWorking
+	return v.status.State == "active" && !isInWait && !isInBackoff
 }
 
 // move stops the agent after its current step, or after maxMoveDelay.
 func (m *pooledAgent) move() {
 	m.stopped = true
-	m.finishesStep.Store(m.activity() == activityWorking)
+	tracker := m.tracker.Load()
+	m.finishesStep.Store(tracker != nil && tracker.isWorking())
 	m.finish()
 	timer := time.AfterFunc(maxMoveDelay, m.stop)
 	context.AfterFunc(m.halting, func() { timer.Stop() })
