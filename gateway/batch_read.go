@@ -7,10 +7,22 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+const (
+	// maxMemoryWait is the total time for which a response with newest versions waits for memory. Its client
+	// cannot request the remaining states separately, because it would read them at another revision. The
+	// limit is below the clients' timeout, so that they can still try another node.
+	maxMemoryWait = 5 * time.Second
+	// memoryRetryInterval is the pause between two attempts to reserve that memory.
+	memoryRetryInterval = 100 * time.Millisecond
 )
 
 type statesRequest struct {
@@ -40,7 +52,9 @@ type parts struct {
 	request *statesRequest
 	// none holds the positions in the request of the agents that had no version.
 	none map[int]bool
-	last client.Checkpoint
+	// waitLeft is the time for which the response may still wait for memory.
+	waitLeft time.Duration
+	last     client.Checkpoint
 	// head and state hold the metadata and the content of the first requested state.
 	head  restoredPart
 	state []byte
@@ -50,11 +64,15 @@ func (s *Server) manyStates(ctx context.Context, in *statesRequest) (*parts, err
 	if len(in.Which.Get) > hawser.MaxPage {
 		return nil, invalid("get", "lists more than 1000 states")
 	}
+	wantsNewest := slices.ContainsFunc(in.Which.Get, func(of jsonview.Ref) bool { return of.Version == 0 })
 	none, err := s.pinHeads(ctx, in)
 	if err != nil || len(in.Which.Get) == 0 {
 		return &parts{request: in}, err
 	}
 	p := &parts{server: s, request: in, none: none}
+	if wantsNewest {
+		p.waitLeft = maxMemoryWait
+	}
 	p.head, p.state, err = p.fetch(ctx, 0)
 	if p.head.Problem != nil && p.head.Problem.Retry != advice[hawser.RetryNever] {
 		return nil, err // fail the whole request, so that the client retries it
@@ -99,7 +117,7 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 	for i := range p.request.Which.Get {
 		head, state := p.head, p.state
 		if p.state = nil; i > 0 {
-			head, state, _ = p.fetch(r.Context(), i) // if the fetch fails, head describes the error to the client
+			head, state = p.fetchWaiting(r.Context(), i)
 		}
 		allowWrite(w, longWriteTimeout)
 		if writeBody(w, r, encode(head)) != nil || writeBody(w, r, state) != nil {
@@ -108,6 +126,31 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 		held := p.request.reservation
 		held.shrink(max(held.bytes-len(p.last.State), 0))
 	}
+}
+
+// fetchWaiting is like fetch, but retries for up to p.waitLeft while the node has no memory for the state.
+// If it fails, the JSON line describes the error.
+func (p *parts) fetchWaiting(ctx context.Context, i int) (restoredPart, []byte) {
+	head, state, err := p.fetch(ctx, i)
+	for errors.Is(err, hawser.ErrOverloaded) && p.waitLeft > 0 {
+		p.dropBase() // otherwise several responses could wait for each other's memory
+		began := time.Now()
+		if !async.Sleep(ctx, memoryRetryInterval) {
+			break
+		}
+		head, state, err = p.fetch(ctx, i)
+		p.waitLeft -= time.Since(began)
+	}
+	return head, state
+}
+
+// dropBase forgets the previous state, and releases all memory that the request has reserved.
+func (p *parts) dropBase() {
+	if !p.request.Which.Deltas { // with deltas, only the caller holds the previous state
+		p.last = client.Checkpoint{}
+	}
+	held := p.request.reservation
+	held.shrink(held.bytes)
 }
 
 // fetch restores the i-th requested state, and returns its JSON line and its content. If the
