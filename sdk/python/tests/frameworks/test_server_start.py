@@ -16,6 +16,7 @@ import subprocess
 from typing import Any
 
 import pytest
+from container import SLOW_MODULE, TERMINATED, container
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph_sdk import get_sync_client
@@ -283,3 +284,13 @@ def test_the_summary_and_reload(hawser, tmp_path):
         ["sh", "-c", command, program], capture_output=True, text=True, env={"HOME": os.devnull}
     )
     assert hawser.url in printed.stdout, printed.stderr
+
+
+def test_process_1_obeys_sigterm_while_it_imports_the_graphs(tmp_path, hawser, monkeypatch):
+    monkeypatch.setenv("HAWSER_URL", hawser.url)
+    (tmp_path / "slow.py").write_text(SLOW_MODULE)
+    (tmp_path / "langgraph.json").write_text(json.dumps({"graphs": {"slow": "./slow.py:graph"}}))
+    with container("-m", "hawserdb.langgraph", "serve", "--port", "0", folder=tmp_path) as server:
+        assert server.read_line() == "importing"
+        server.terminate()
+        assert server.exit_code() == TERMINATED

@@ -15,7 +15,7 @@ import unicodedata
 from collections.abc import Iterator
 from typing import TextIO
 
-from .._base import tracing
+from .._base import signals, tracing
 from .._base.errors import HawserError
 from .._base.monotonic import now
 from .._client.client import Hawser
@@ -220,6 +220,7 @@ def work(
     """Execute the runs of a module's workflows until SIGINT or SIGTERM."""
     if threads < 1:
         sys.exit(f"--threads must be at least 1, not {threads}")
+    signals.exit_on_sigterm()
     restarter = Restarter()
     found = load(module)
     for workflow in found.values():

@@ -5,10 +5,13 @@
 
 import sys
 
+from .._base import signals as _signals
 from .._base.extra import extra
 
 # Python imports this package before it runs the command, whose name is "-m" until then.
 _is_serve_command = sys.argv[:2] == ["-m", "serve"] and __name__ in sys.orig_argv
+if _is_serve_command:
+    _signals.exit_on_sigterm()
 
 try:
     with extra("langgraph-server" if _is_serve_command else "langgraph"):

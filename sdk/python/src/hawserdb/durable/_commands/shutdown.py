@@ -14,7 +14,7 @@ import sys
 import threading
 from typing import NoReturn
 
-from ..._base import tracing
+from ..._base import signals, tracing
 from ..._leases.renewer import renewer
 from ..._tasks.calls import in_thread
 from .._asyncio import blocks
@@ -87,7 +87,7 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
 
     def on_signal(number: int, _: object) -> None:
         for each in SIGNALS:
-            signal.signal(each, signal.SIG_DFL)
+            signals.restore_default(each)
         # Stop at once, so that no further step begins. That is safe in a signal handler, because
         # the main thread never holds a lock of the worker. But gevent may call the handler in its
         # event loop, where no code may block.
@@ -114,7 +114,7 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
         # Restore the default handlers, so that a signal now ends the process. on_signal would only
         # add the signal to `received`, and the restarted process would keep running.
         for number in SIGNALS:
-            signal.signal(number, signal.SIG_DFL)
+            signals.restore_default(number)
         if not received:
             restarter.restart(deadlocked[0])
 
@@ -138,7 +138,7 @@ def _restore_in_children(handlers: dict[signal.Signals, signal._HANDLER]) -> Non
         # installs its own handlers and forks again, its children then keep those handlers.
         while handlers:
             number, handler = handlers.popitem()
-            signal.signal(number, signal.SIG_DFL if handler is None else handler)
+            signal.signal(number, signals.for_child(handler))
         unblock()
 
     os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=restore)

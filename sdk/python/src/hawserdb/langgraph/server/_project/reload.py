@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NoReturn
 
+from ...._base import signals
 from ...._leases.renewer import renewer
 from .config import CannotStart, Findings, find_file, read_config
 from .imports import local_folders
@@ -74,7 +75,7 @@ class Reloader:
         """Wait for a change after a failed start, and restart. A signal ends the process."""
         sys.stderr.write("waiting for a change of the project's files\n")
         for number in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(number, signal.SIG_DFL)
+            signals.restore_default(number)
         self._await_change()
         self.restart()
 
