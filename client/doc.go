@@ -34,12 +34,16 @@
 //
 // # Retries and unknown outcomes
 //
-// Every mutating call carries a request id. The client retries the call with the same id at another
-// node, and the cluster executes the call once. If the call times out after an attempt was sent but
-// not answered, the error is a *hawser.UnknownOutcomeError: the call may have been executed. The
-// client never reports such a call as failed. It never reports a call as unknown that was certainly
-// not executed. [Client.Outcome] asks whether the call was executed. [WithRequestID] retries the
-// call, also from another process.
+// Every save, rollback, fork and delete carries a request id. The client retries the call with the same
+// id at another node, and the cluster executes the call at most once. If the call times out after an
+// attempt was sent but not answered, the error is a *hawser.UnknownOutcomeError: the call may have been
+// executed. The client never reports such a call as failed. It never reports a call as unknown that was
+// certainly not executed. [Client.Outcome] asks whether the call was executed. [WithRequestID] retries
+// the call, also from another process.
+//
+// The client retries most other writes too, but the cluster does not recognize every retry. For example,
+// a late request can pin a version that was since unpinned. docs/reference/retries.md lists the rule of
+// each call.
 //
 // After a save, rollback or delete with an unknown outcome, the handle remembers only the request
 // id. The handle's next Save or Rollback first asks the cluster for that outcome. If the earlier
