@@ -71,4 +71,6 @@ type Waiting struct {
 	Key string
 	// Instance is the process that sent the message or began the effect.
 	Instance string
+	// Attempt is the effect's attempt whose outcome is unknown. Nodes before 0.9.0 report 0.
+	Attempt uint32
 }

@@ -4,6 +4,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -271,19 +272,45 @@ type Resolution struct {
 	// Force resolves the effect even if the instance that began it still owns the agent and may be
 	// running it.
 	Force bool
+	// Attempt is the attempt whose outcome was determined, as in hawser.Effect.Attempts. If it is 0,
+	// [Agent.ResolveEffect] first reads the current attempt.
+	Attempt uint32
+	// Nonce identifies the call, like [EffectNonce]. It is meant for proxies. If it is zero, a random
+	// nonce is used.
+	Nonce hawser.Nonce
 }
 
 // ResolveEffect records the outcome of an effect whose outcome was unknown. It needs no claim. It
 // fails with hawser.ErrRefused if the effect is done and has its result, or if the instance that
 // began it still owns the agent.
-func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (e hawser.Effect, err error) {
+//
+// A resolution concerns one attempt; see [Resolution.Attempt]. From feature level 10 on, it fails with
+// hawser.ErrRefused if another attempt has begun, so a late request cannot resolve that attempt.
+//
+//nolint:contextcheck // the budget derives from ctx
+func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (hawser.Effect, error) {
 	if err := a.checkEffect(id); err != nil {
-		return e, err
+		return hawser.Effect{}, err
 	}
+	budget, release := budgetOf(ctx, a.client.timeout(0))
+	defer release()
+	if r.Attempt == 0 {
+		current, err := a.ShowEffect(budget, id)
+		if err != nil {
+			return hawser.Effect{}, err
+		}
+		r.Attempt = current.Attempts
+	}
+	nonce := cmp.Or(r.Nonce, hawser.NewNonce())
 	req := &hawserv1.ResolveEffectRequest{
 		Agent: wire.AgentToProto(a.id), Id: id, State: hawserv1.EffectState(r.State), Result: r.Result, Reason: r.Reason, Force: r.Force,
+		Attempt: r.Attempt, Nonce: nonce[:],
 	}
-	resp, err := hawserv1.NewEffectsClient(a.effectCall("resolve effect", id)).ResolveEffect(ctx, req)
+	resp, err := hawserv1.NewEffectsClient(a.effectCall("resolve effect", id)).ResolveEffect(budget, req)
+	if unknown, ok := errors.AsType[*hawser.Error](err); ok && unknown.Code == hawser.CodeOutcomeUnknown {
+		// The usual advice is to retry, but a new call could resolve the next attempt.
+		unknown.Msg = fmt.Sprintf("the call may have been executed; retry it only while the effect is in attempt %d", r.Attempt)
+	}
 	return wire.EffectFromProto(resp.GetEffect()), err
 }
 

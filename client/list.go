@@ -291,5 +291,6 @@ func waitingFromProto(m *hawserv1.Waiting) hawser.Waiting {
 	return hawser.Waiting{
 		Kind: hawser.WaitingKind(min(m.GetKind(), 255)), Agent: hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()},
 		ID: m.GetId(), Number: m.GetNumber(), Since: m.GetSince().AsTime(), Text: m.GetText(), Key: m.GetKey(), Instance: m.GetInstance(),
+		Attempt: m.GetAttempt(),
 	}
 }

@@ -95,6 +95,7 @@ var (
 			Piece: &effect.Piece{Offset: 300, Size: 400, SHA256: hawser.Hash{4}},
 		},
 		&effect.ResolveEffect{Agent: sampleSave.Agent, ID: "pay", State: hawser.EffectDone, Result: []byte("paid"), Reason: "r", Force: true, Generation: 300},
+		&effect.ResolveEffect{Agent: sampleSave.Agent, ID: "pay", State: hawser.EffectDone, Result: []byte("paid"), Attempt: 300, Nonce: hawser.Nonce{3}},
 		&history.RestoreJournal{
 			Agent: sampleSave.Agent, From: history.RestoredFrom{Version: 300, Journal: 4}, LastMessage: 300, Generation: 300,
 			Effects: []effect.Archived{{ID: "pay", State: hawser.EffectDone, Key: "k", Begun: 7, Included: true, Result: []byte{1}, Piece: &effect.Piece{Size: 2}}},

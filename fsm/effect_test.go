@@ -34,6 +34,8 @@ type effectModel struct {
 	// Each step of the test picks one of twelve consecutive effect numbers. first is the lowest of
 	// them.
 	first int
+	// resolutions holds the resolutions that were sent, so that a step can send one again.
+	resolutions []*effect.ResolveEffect
 }
 
 type effectAgent struct {
@@ -52,6 +54,10 @@ type modelEffect struct {
 	nonce  hawser.Nonce
 	key    string
 	gone   bool // the journal has dropped the effect's result
+	// attempts counts the times that the effect was begun. retriedBy is the nonce of the last call that
+	// resolved it as retry.
+	attempts  uint32
+	retriedBy hawser.Nonce
 }
 
 func (a *effectAgent) write(id string, e modelEffect) {
@@ -72,6 +78,9 @@ func TestEffects_Model(t *testing.T) {
 	all := []string{"begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch"}
 	t.Run("four agents", func(t *testing.T) { testEffectModel(t, table.Level1, names, all...) })
 	t.Run("four agents at level 3", func(t *testing.T) { testEffectModel(t, table.Level3, names, append(all, "in pieces")...) })
+	t.Run("four agents at level 10", func(t *testing.T) {
+		testEffectModel(t, table.Level10, names, "resolved", "resolved for another attempt", "resolved again after the next begin")
+	})
 	// This case rolls one agent back more often than a journal can record individually.
 	t.Run("one agent", func(t *testing.T) { testEffectModel(t, table.Level3, names[:1], "begun", "rollback") })
 }
@@ -115,6 +124,11 @@ func (r *effectRun) restore() {
 	checkArchive(r.t, r.m)
 	i := restore(r.t, r.m)
 	r.m, r.index = i.m, i.index
+	for _, a := range r.agents {
+		for _, e := range a.effects {
+			e.retriedBy = hawser.Nonce{} // an archive has no nonces
+		}
+	}
 	r.compare(r.t, r.m)
 }
 
@@ -171,6 +185,10 @@ func (x *effectModel) step(
 	q.Seen = a.head
 	call := fmt.Sprint("e", x.first+rng.IntN(12))
 	e := a.effects[call]
+	if x.level >= table.Level10 && rng.IntN(3) == 0 {
+		x.resolve(t, rng, id, q.Nonce, apply, counts)
+		return
+	}
 	switch k := rng.IntN(100); {
 	case k < 35:
 		policy := []hawser.EffectPolicy{hawser.OnUnknownAsk, hawser.OnUnknownRetry}[rng.IntN(2)]
@@ -187,10 +205,12 @@ func (x *effectModel) step(
 		}
 		counts[map[bool]string{true: "begun", false: "known"}[run]]++
 		if run {
+			next := modelEffect{state: hawser.EffectOpen, nonce: q.Nonce, key: res.Effect.Key, attempts: 1}
 			if e != nil {
 				counts["retried"]++
+				next.attempts, next.retriedBy = e.attempts+1, e.retriedBy
 			}
-			a.write(call, modelEffect{state: hawser.EffectOpen, nonce: q.Nonce, key: res.Effect.Key})
+			a.write(call, next)
 		}
 	case k < 55:
 		end := effect.EffectEnd{ID: call, Result: fmt.Append(nil, rng.IntN(2))}
@@ -263,6 +283,41 @@ func (x *effectModel) step(
 	}
 }
 
+// resolve resolves the current attempt of one of the agent's effects as retry, or sends a recent resolution
+// again, as a retry or a late request does.
+func (x *effectModel) resolve(t *testing.T, rng *rand.Rand, id hawser.AgentID, call hawser.Nonce, apply func(fsm.Command) table.Result, counts map[string]int) {
+	t.Helper()
+	name := fmt.Sprint("e", x.first+rng.IntN(12))
+	if e := x.agents[id].effects[name]; e != nil && !e.state.Finished() {
+		x.resolutions = append(x.resolutions, &effect.ResolveEffect{Agent: id, ID: name, State: hawser.EffectRetry, Attempt: e.attempts, Nonce: call})
+	}
+	if len(x.resolutions) == 0 {
+		return
+	}
+	q := x.resolutions[len(x.resolutions)-1-rng.IntN(min(len(x.resolutions), 6))]
+	a := x.agents[q.Agent]
+	var want error
+	switch {
+	case a == nil || a.effects[q.ID] == nil:
+		want = hawser.ErrNotFound
+	case q.Attempt < a.effects[q.ID].attempts && q.Nonce == a.effects[q.ID].retriedBy:
+		counts["resolved again after the next begin"]++
+	case q.Attempt != a.effects[q.ID].attempts:
+		want = hawser.ErrRefused
+		counts["resolved for another attempt"]++
+	case a.effects[q.ID].state == hawser.EffectDone:
+		want = hawser.ErrRefused
+	case a.effects[q.ID].state == hawser.EffectOpen:
+		next := *a.effects[q.ID]
+		next.state, next.retriedBy = hawser.EffectRetry, q.Nonce
+		a.write(q.ID, next)
+		counts["resolved"]++
+	}
+	if got := apply(q).Err; !errors.Is(got, want) {
+		t.Fatalf("%+v: %v, want %v", q, got, want)
+	}
+}
+
 // transact makes the agent vote for a state, finishes some effects, and then commits or aborts the
 // transaction. The state was staged before the effects finished, so it cannot reflect them.
 func (a *effectAgent) transact(
@@ -314,7 +369,7 @@ func (a *effectAgent) ends(t *testing.T, got error, end effect.EffectEnd, counts
 		want = hawser.ErrRequestMismatch
 		counts["mismatch"]++
 	case e.state != hawser.EffectDone:
-		a.write(end.ID, modelEffect{state: hawser.EffectDone, result: string(end.Result), nonce: e.nonce, key: e.key})
+		a.write(end.ID, modelEffect{state: hawser.EffectDone, result: string(end.Result), nonce: e.nonce, key: e.key, attempts: e.attempts, retriedBy: e.retriedBy})
 		pending()
 		counts["finished"]++
 	}

@@ -172,6 +172,7 @@ func (w *waitingScanner) effects(id hawser.AgentID, owner *claim.Holder) (found 
 	for _, e := range unknown {
 		found = append(found, hawser.Waiting{
 			Kind: hawser.WaitingEffect, Agent: id, ID: e.ID, Since: e.BegunAt, Text: e.Description, Key: e.Key, Instance: e.Instance,
+			Attempt: e.Attempts,
 		})
 	}
 	return found, err

@@ -80,7 +80,7 @@ var samples = map[string]sample{
 	"POST /v1/handover/{name}":      {body: `{"to": "b"}`},
 	"POST /v1/effects/{name}":       {query: "id=e"},
 	"PUT /v1/effects/{name}":        {query: "id=e"},
-	"POST /v1/resolve/{name}":       {body: `{"id": "e", "reason": "r", "state": "done"}`},
+	"POST /v1/resolve/{name}":       {body: `{"id": "e", "reason": "r", "state": "done"}`, headers: []string{"If-Attempt: 1"}},
 	"PUT /v1/cuts/{name}":           {body: `{"agents": ["plain"]}`},
 	"POST /v1/transactions":         {body: `{"participants": [{"agent": "plain"}]}`},
 	"POST /v1/transactions/{id}":    {body: `{"agent": "plain", "reason": "r"}`},

@@ -6,6 +6,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"iter"
 	"time"
@@ -120,6 +121,10 @@ func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswe
 
 type resolveRequest struct {
 	named
+	// Older nodes ignore IfAttempt and Key. They would refuse a JSON field, or a header that begins with Hawser-.
+	IfAttempt  int32  `header:"If-Attempt" doc:"the effect's attempt whose outcome was determined; default: the current attempt. From feature level 10 on, another attempt refuses the request"`
+	Key        string `header:"Idempotency-Key" doc:"a random text, the same for all retries; with it and If-Attempt, a retry succeeds even if the first request has let the next attempt begin"`
+	Attempt    uint64 `header:"Hawser-Attempt" doc:"attempt number of the request; 2 or higher for a retry. This route ignores it"`
 	Resolution struct {
 		ID     string `json:"id" schema:"required"`
 		State  string `json:"state" schema:"required" enum:"done,failed,retry" doc:"retry means that the effect did not happen, so the next caller that begins it runs it"`
@@ -131,7 +136,14 @@ type resolveRequest struct {
 
 // resolveEffect records the outcome of an unknown effect.
 func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*jsonview.Effect, error) {
-	r := client.Resolution{Reason: in.Resolution.Reason, Force: in.Resolution.Force}
+	if in.IfAttempt < 0 {
+		return nil, invalid("If-Attempt", "must not be negative")
+	}
+	r := client.Resolution{Reason: in.Resolution.Reason, Force: in.Resolution.Force, Attempt: uint32(in.IfAttempt)}
+	if in.Key != "" {
+		digest := sha256.Sum256([]byte(in.Key)) // earlier releases accepted any key
+		copy(r.Nonce[:], digest[:])
+	}
 	switch in.Resolution.State {
 	case "done":
 		r.State, r.Result = hawser.EffectDone, in.Resolution.Data()

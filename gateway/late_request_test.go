@@ -54,3 +54,28 @@ func TestDelete_IfDeleted(t *testing.T) {
 		a.call("GET", "/v1/state/chat", "").want(t, 200, "")
 	})
 }
+
+// Claim: a resolution that names its attempt cannot resolve the next attempt. Its own retry succeeds.
+func TestResolve_IfAttempt(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, c.Client())
+		a := serve(t, c, 0)
+		const retry, done = `{"id":"pay","state":"retry","reason":"r"}`, `{"id":"pay","state":"done","reason":"r"}`
+		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")
+		a.call("POST", "/v1/effects/x?id=pay", "").want(t, 200, "")
+		a.call("POST", "/v1/resolve/x", retry, "If-Attempt: 1", "Idempotency-Key: mine").want(t, 200, "")
+		a.call("POST", "/v1/effects/x?id=pay", "").want(t, 200, "")
+
+		a.call("POST", "/v1/resolve/x", retry, "If-Attempt: 1", "Idempotency-Key: mine", "Hawser-Attempt: 2").want(t, 200, "")
+		a.call("POST", "/v1/resolve/x", retry, "If-Attempt: 1", "Idempotency-Key: other").want(t, 409, "refused")
+		a.call("POST", "/v1/resolve/x", done, "If-Attempt: 1").want(t, 409, "refused")
+		a.call("POST", "/v1/resolve/x", done, "If-Attempt: -1").want(t, 400, "invalid")
+		var found struct{ Effects []struct{ State string } }
+		a.call("GET", "/v1/effects/x?id=pay", "").want(t, 200, "").decode(t, &found)
+		if state := found.Effects[0].State; state != "open" {
+			t.Errorf("the second attempt is %s, want open", state)
+		}
+		a.call("POST", "/v1/resolve/x", done, "If-Attempt: 2").want(t, 200, "")
+	})
+}

@@ -118,9 +118,12 @@ func (s *Service) ResolveEffect(ctx context.Context, r *hawserv1.ResolveEffectRe
 	key := effectKey{agent, r.GetId()}
 	c := &effect.ResolveEffect{
 		Agent: agent, ID: r.GetId(), State: enum[hawser.EffectState](r.GetState()), Result: r.GetResult(), Reason: r.GetReason(), Force: r.GetForce(),
-		Generation: r.GetGeneration(),
+		Generation: r.GetGeneration(), Attempt: r.GetAttempt(),
 	}
-	switch {
+	copy(c.Nonce[:], r.GetNonce())
+	switch n := len(r.GetNonce()); {
+	case n != 0 && n != len(c.Nonce):
+		return nil, invalid(op, key, "the nonce must have %d bytes, got %d", len(c.Nonce), n)
 	case c.State != hawser.EffectRetry && !c.State.Finished():
 		return nil, invalid(op, key, "the resolution must be done, failed or retry")
 	case c.State != hawser.EffectDone && len(c.Result) > 0:
@@ -131,8 +134,17 @@ func (s *Service) ResolveEffect(ctx context.Context, r *hawserv1.ResolveEffectRe
 	if err := checkReason(op, key, c.Reason, true); err != nil {
 		return nil, err
 	}
-	return execute(ctx, s, r, op, key.String(), c, func(h *hawserv1.Header, res fsm.Result) *hawserv1.ResolveEffectResponse {
-		return &hawserv1.ResolveEffectResponse{Header: h, Effect: wire.EffectToProto(*res.Effect)}
+	return routeCommand(ctx, s, command[*hawserv1.ResolveEffectResponse]{
+		request: r, op: op, key: key.String(), Command: c, advice: adviceRetryUnchanged,
+		older: func() (fsm.Command, error) {
+			unconditional := *c
+			unconditional.Attempt = 0
+			unconditional.Nonce = hawser.Nonce{}
+			return &unconditional, nil
+		},
+		answer: func(h *hawserv1.Header, res fsm.Result) *hawserv1.ResolveEffectResponse {
+			return &hawserv1.ResolveEffectResponse{Header: h, Effect: wire.EffectToProto(*res.Effect)}
+		},
 	})
 }
 

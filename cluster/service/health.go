@@ -365,7 +365,7 @@ func (s *Service) ListWaiting(ctx context.Context, r *hawserv1.ListWaitingReques
 		for _, w := range found {
 			resp.Waiting = append(resp.Waiting, &hawserv1.Waiting{
 				Agent: wire.AgentToProto(w.Agent), Kind: uint32(w.Kind), Id: w.ID, Number: w.Number, Since: timestamppb.New(w.Since),
-				Text: w.Text, Key: w.Key, Instance: w.Instance,
+				Text: w.Text, Key: w.Key, Instance: w.Instance, Attempt: w.Attempt,
 			})
 		}
 		return resp, nil

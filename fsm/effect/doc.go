@@ -20,4 +20,7 @@
 //
 // From [table.Level7] on, a partial restore adds effects from an archive (restore.go). It copies those
 // of deleted agents, and so does an undelete that cannot inherit them (copy.go).
+//
+// From [table.Level10] on, a resolution can name its attempt, so that a late request cannot resolve
+// the next attempt.
 package effect

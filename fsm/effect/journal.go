@@ -173,6 +173,10 @@ type effectRecord struct {
 	digest   hawser.Hash
 	size     uint64
 	revision uint64
+
+	// retriedBy identifies the most recent call that resolved a named attempt as retry, or is zero. It
+	// was added in [table.Level10].
+	retriedBy hawser.Nonce
 }
 
 // Fields implements [table.Record].
@@ -192,6 +196,10 @@ func (e *effectRecord) Fields(f *table.Fields) {
 	f.Uint(&e.size, &e.revision)
 	f.String(&e.key, &e.description, &e.instance, &e.reason)
 	f.Bool(&e.resolved)
+	if f.More(e.retriedBy != hawser.Nonce{}) {
+		f.Raw(e.retriedBy[:])
+		f.Check(e.retriedBy != hawser.Nonce{})
+	}
 	f.Check(e.sequence > 0 && e.state >= hawser.EffectOpen && e.state <= hawser.EffectRetry && e.state.Finished() == (e.since != 0))
 }
 

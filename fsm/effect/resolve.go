@@ -22,6 +22,21 @@ type ResolveEffect struct {
 	// Force resolves the effect even if the instance that began it still owns the agent.
 	Force      bool
 	Generation uint64
+
+	// The following fields were added in [table.Level10].
+
+	// Attempt is the number of the attempt that the resolution concerns, or 0 for the current attempt.
+	Attempt uint32
+	// Nonce identifies the call, or is zero. It is ignored without Attempt.
+	Nonce hawser.Nonce
+}
+
+// FieldLevel returns the level of the newest field that is set.
+func (q *ResolveEffect) FieldLevel() uint32 {
+	if q.Attempt != 0 || q.Nonce != (hawser.Nonce{}) {
+		return table.Level10
+	}
+	return 0
 }
 
 // Fields implements [table.Record].
@@ -33,6 +48,11 @@ func (q *ResolveEffect) Fields(f *table.Fields) {
 	f.String(&q.Reason)
 	f.Bool(&q.Force)
 	f.Uint(&q.Generation)
+	if f.More(q.FieldLevel() != 0) {
+		f.Uint32(&q.Attempt)
+		f.Raw(q.Nonce[:])
+		f.Check(q.FieldLevel() != 0)
+	}
 }
 
 // Note implements [audit.Noted].
@@ -41,7 +61,7 @@ func (q *ResolveEffect) Note() *audit.Note {
 }
 
 // Apply resolves an effect. It checks, in this order: fields, generation, that the effect was
-// begun, retry, that it is open, and that no instance may be running it.
+// begun, its attempt, retry, that it is open, and that no instance may be running it.
 func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
 	d := outcome{failed: q.State == hawser.EffectFailed, reason: q.Reason, result: q.Result, resolved: true}
@@ -70,6 +90,8 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	switch {
 	case e == nil:
 		return c.Refuse(unknownEffect("resolve effect", q.Agent, q.ID))
+	case q.Attempt != 0 && q.Attempt != e.attempts:
+		return q.answerOtherAttempt(f, e)
 	case e.state == hawser.EffectRetry && q.State == hawser.EffectRetry, e.state.Finished() && d.is(e) && q.State != hawser.EffectRetry:
 		res, err := f.effectResult(q.ID)
 		res.Repeated = true
@@ -86,6 +108,9 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 		next := *e
 		next.state, next.reason, next.resolved = hawser.EffectRetry, q.Reason, true
 		next.version, next.since, next.finished, next.digest = 0, 0, 0, hawser.Hash{}
+		if q.Attempt != 0 {
+			next.retriedBy = q.Nonce
+		}
 		err = f.put(q.ID, before(e, inherited), next, nil)
 	} else {
 		err = f.finish(q.ID, e, inherited, d)
@@ -95,6 +120,19 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	f.event(hawser.EventEffectResolved, q.ID, 0, "", q.Reason, 0)
 	return f.effectResult(q.ID)
+}
+
+// answerOtherAttempt answers a resolution that does not concern the effect's current attempt, and
+// changes nothing. It refuses the resolution, unless an earlier request of the same call was executed.
+func (q *ResolveEffect) answerOtherAttempt(f *Effects, e *effectRecord) (table.Result, error) {
+	isSameCall := q.Nonce != (hawser.Nonce{}) && q.Nonce == e.retriedBy
+	if isSameCall && q.State == hawser.EffectRetry && q.Attempt < e.attempts {
+		res, err := f.effectResult(q.ID)
+		res.Repeated = true
+		return res, err
+	}
+	return f.c.Refuse(effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID,
+		"the resolution is for attempt %d, but the effect's current attempt is %d; check the outcome of that attempt", q.Attempt, e.attempts))
 }
 
 // checkOwner refuses to resolve an open effect while the instance that began it owns the agent: it

@@ -30,7 +30,6 @@ OPEN_FAULTS = {
     "set_retention": (LANGUAGES, ["late_request", "pause_three"]),
     "remove_retention": (["go"], ["late_request", "pause_three"]),
     "undelete": (["go"], ["late_request", "pause_three"]),
-    "resolve_effect": (["go"], ["late_request", "pause_three"]),
     "observe": (LANGUAGES, REPEATS),
     "forget_effects": (["go"], ["lost_response"]),  # only the returned count is too low
 }

@@ -415,8 +415,15 @@ type ResolveEffectRequest struct {
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Resolve the effect even if the instance that began it still owns the agent and may be running
 	// it.
-	Force         bool   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
-	Generation    uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	Force      bool   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
+	Generation uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	// The attempt that the resolution concerns, as in Effect.attempts. The call is refused if the
+	// effect is in another attempt. 0 selects whichever attempt is current when the request arrives.
+	// A cluster below feature level 10 ignores this field and the nonce.
+	Attempt uint32 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// 16 random bytes that stay the same for every request of one call. With them, a retry succeeds
+	// even if the first request has already let the next attempt begin. Optional.
+	Nonce         []byte `protobuf:"bytes,9,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +505,20 @@ func (x *ResolveEffectRequest) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *ResolveEffectRequest) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *ResolveEffectRequest) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
 }
 
 type ResolveEffectResponse struct {
@@ -1153,7 +1174,7 @@ const file_hawser_v1_effect_proto_rawDesc = "" +
 	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"l\n" +
 	"\x14FinishEffectResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12)\n" +
-	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect\"\xe2\x01\n" +
+	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect\"\x92\x02\n" +
 	"\x14ResolveEffectRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12,\n" +
@@ -1163,7 +1184,9 @@ const file_hawser_v1_effect_proto_rawDesc = "" +
 	"\x05force\x18\x06 \x01(\bR\x05force\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"m\n" +
+	"generation\x12\x18\n" +
+	"\aattempt\x18\b \x01(\rR\aattempt\x12\x14\n" +
+	"\x05nonce\x18\t \x01(\fR\x05nonce\"m\n" +
 	"\x15ResolveEffectResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12)\n" +
 	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect\"\x8e\x01\n" +

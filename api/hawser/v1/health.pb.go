@@ -1048,7 +1048,9 @@ type Waiting struct {
 	// The effect's idempotency key.
 	Key string `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
 	// The instance that sent the message or began the effect.
-	Instance      string `protobuf:"bytes,8,opt,name=instance,proto3" json:"instance,omitempty"`
+	Instance string `protobuf:"bytes,8,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The effect's attempt whose outcome is unknown.
+	Attempt       uint32 `protobuf:"varint,9,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1137,6 +1139,13 @@ func (x *Waiting) GetInstance() string {
 		return x.Instance
 	}
 	return ""
+}
+
+func (x *Waiting) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
 }
 
 type NoteRequest struct {
@@ -1656,7 +1665,7 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"\x13ListWaitingResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
 	"\awaiting\x18\x02 \x03(\v2\x12.hawser.v1.WaitingR\awaiting\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xe1\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xfb\x01\n" +
 	"\aWaiting\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
@@ -1665,7 +1674,8 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12\x10\n" +
 	"\x03key\x18\a \x01(\tR\x03key\x12\x1a\n" +
-	"\binstance\x18\b \x01(\tR\binstance\"\xb5\x01\n" +
+	"\binstance\x18\b \x01(\tR\binstance\x12\x18\n" +
+	"\aattempt\x18\t \x01(\rR\aattempt\"\xb5\x01\n" +
 	"\vNoteRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x16\n" +

@@ -24,6 +24,8 @@ export interface Waiting {
   text?: string;
   /** The effect's idempotency key at the called service. */
   key?: string;
+  /** The effect's attempt whose outcome is unknown. Older nodes omit it. */
+  attempt?: number;
   instance?: string;
 }
 
@@ -99,8 +101,8 @@ export function headline(text: string): string {
 }
 
 /** Returns a unique key for a waiting item. */
-export function idOf({ kind, agent, id, number }: Waiting): string {
-  return JSON.stringify([kind, agent, id, number]);
+export function idOf({ kind, agent, id, number, attempt }: Waiting): string {
+  return JSON.stringify([kind, agent, id, number ?? attempt]);
 }
 
 /** An operation that a user can perform, as an API call and as equivalent commands. */
@@ -194,7 +196,7 @@ export type Outcome = "done" | "failed" | "retry";
 /** Returns the operation that records an effect's outcome. */
 export function resolveEffect(
   namespace: string | undefined,
-  { agent, id = "" }: Waiting,
+  { agent, id = "", attempt }: Waiting,
   state: Outcome,
   reason: string,
   result: string,
@@ -205,7 +207,8 @@ export function resolveEffect(
     failed: ["--failed", why],
     retry: ["--retry", "--reason", why],
   };
-  const line = command("hawser", "effect", "resolve", ...flags[state], ...targetArgs(namespace, agent, id));
+  const only = attempt ? ["--attempt", String(attempt)] : [];
+  const line = command("hawser", "effect", "resolve", ...flags[state], ...only, ...targetArgs(namespace, agent, id));
   return {
     title: "Record",
     past: `Recorded the outcome of ${id} for`,
@@ -218,6 +221,7 @@ export function resolveEffect(
     call: {
       method: "POST",
       route: path("resolve", agent),
+      headers: attempt ? { "If-Attempt": String(attempt) } : {},
       body: { id, state, reason, ...(state === "done" && result ? { result } : {}) },
     },
   };

@@ -56,8 +56,10 @@ test("what waits is settled", async () => {
   await page.getByLabel("It happened").check();
   assert.equal(await page.getByRole("button", { name: "Record" }).isDisabled(), true, "there is no reason yet");
   await page.getByLabel("How you verified the outcome").fill("found at the bank");
-  await page.getByText("hawser effect resolve --done --reason 'found at the bank' buyer pay").waitFor();
+  await page.getByText("hawser effect resolve --done --reason 'found at the bank' --attempt 1 buyer pay").waitFor();
+  const resolution = page.waitForRequest("**/v1/resolve/**");
   await page.getByRole("button", { name: "Record" }).click();
+  assert.equal((await resolution).headers()["if-attempt"], "1");
   await page.getByRole("heading", { level: 1, name: "One thing is waiting for you." }).waitFor();
 
   await item("mad").getByText("Release").click();

@@ -57,6 +57,7 @@ type Waiting struct {
 	Text      string    `json:"text,omitempty" doc:"one-line summary"`
 	Key       string    `json:"key,omitempty" doc:"idempotency key by which the external system recognizes a repeated call"`
 	Instance  string    `json:"instance,omitempty" doc:"the instance that began the effect or waits for the answer"`
+	Attempt   uint32    `json:"attempt,omitempty" doc:"the effect's attempt whose outcome is unknown"`
 	Namespace string    `json:"namespace"`
 }
 
@@ -64,6 +65,6 @@ type Waiting struct {
 func OfWaiting(w hawser.Waiting) Waiting {
 	return Waiting{
 		Kind: w.Kind.String(), Namespace: w.Agent.Namespace, Agent: w.Agent.Name, ID: w.ID, Number: w.Number, Since: w.Since.UTC(),
-		Text: w.Text, Key: w.Key, Instance: w.Instance,
+		Text: w.Text, Key: w.Key, Instance: w.Instance, Attempt: w.Attempt,
 	}
 }

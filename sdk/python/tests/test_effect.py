@@ -303,3 +303,27 @@ def test_a_program_resolves_effects(agent: Agent) -> None:
     assert agent.effect("retry", lambda: "called") == "called"
     with pytest.raises(EffectFailed, match="asked the bank"):
         agent.effect("failed", never)
+
+
+def test_a_resolution_concerns_one_attempt(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+    def attempt() -> None:
+        with pytest.raises(ZeroDivisionError):
+            agent.effect("pay", lambda: 1 / 0, on_unknown="retry")
+
+    def call_late(method: str, path: str, **options: Any) -> Any:
+        if path.startswith("resolve/"):
+            attempt()
+        return call(method, path, **options)
+
+    call = agent._db.call
+    until(lambda: agent._db._transport.call("GET", "cluster").json()["feature_level"] >= 10)
+    agent.save({})
+    attempt()
+    with monkeypatch.context() as patch:
+        patch.setattr(agent._db, "call", call_late)
+        with pytest.raises(HawserError, match="is for attempt 1"):
+            agent.resolve_effect("pay", "done", reason="asked the bank")
+    with pytest.raises(HawserError, match="is for attempt 1"):
+        agent.resolve_effect("pay", "done", reason="asked the bank", attempt=1)
+    agent.resolve_effect("pay", "done", reason="asked the bank", result="receipt", attempt=2)
+    assert agent.effect("pay", never) == "receipt"

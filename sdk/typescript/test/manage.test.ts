@@ -110,6 +110,26 @@ test("an unknown effect is resolved as done, failed or to be retried", async () 
   await assert.rejects(call("failed"), { code: "effect_failed" });
 });
 
+test("a resolution concerns one attempt", async (t) => {
+  const status = () => hawser.call("GET", "cluster", { query: { namespace: undefined } });
+  await until(async () => ((await status()).json() as { feature_level: number }).feature_level >= 10);
+  const agent = hawser.agent("late");
+  await agent.save(0);
+  const attempt = () => assert.rejects(agent.effect("pay", () => Promise.reject(new Error("lost")), { onUnknown: "retry" }));
+  await attempt();
+  const call = agent.db.call.bind(agent.db);
+  const late = t.mock.method(agent.db, "call", async (...request: Parameters<typeof call>) => {
+    if (request[1].startsWith("resolve/")) await attempt();
+    return call(...request);
+  });
+  const reason = "asked the bank";
+  await assert.rejects(agent.resolveEffect("pay", "done", { reason }), { code: "refused" });
+  late.mock.restore();
+  await assert.rejects(agent.resolveEffect("pay", "done", { reason, attempt: 1 }), { code: "refused" });
+  await agent.resolveEffect("pay", "done", { reason, result: "receipt", attempt: 2 });
+  assert.equal(await agent.effect("pay", () => "called"), "receipt");
+});
+
 test("saves above the agent's limit wait, and none is lost or made twice", async () => {
   const agent = new Hawser({ url: hawser.url, namespace: "limited", timeout: 120_000 }).agent("loop");
   const began = performance.now();

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
@@ -27,6 +28,7 @@ const (
 	flagDone    = "done"
 	flagFailed  = "failed"
 	flagRetry   = "retry"
+	flagAttempt = "attempt"
 	flagThrough = "through"
 )
 
@@ -138,6 +140,10 @@ While the instance that began the effect owns the agent, the effect may still be
 so the command needs --force. A done effect stays done, but --done can replace a result
 that is no longer stored.
 
+A resolution concerns one attempt, by default the attempt that is current when the command
+starts. Pass --attempt if the agent may have begun another attempt since you checked. The
+command then fails instead of resolving that attempt. This needs feature level 10.
+
 Examples:
    hawser effect resolve researcher-7 charge-4711 --done -f receipt.json \
       --reason "found at the bank"
@@ -152,6 +158,7 @@ Examples:
 			&cli.BoolFlag{Name: flagRetry, Usage: "the effect did not happen, and the agent should run it again"},
 			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that records how you determined the outcome; required, except with --failed"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "resolve even if the instance that began the effect still owns the agent"},
+			&cli.Uint64Flag{Name: flagAttempt, Usage: "resolve only attempt `N` of the effect", DefaultText: "the current attempt"},
 		},
 		Action: func(c *cli.Context) error {
 			r, err := resolutionFromFlags(env, c)
@@ -172,6 +179,11 @@ Examples:
 // resolutionFromFlags returns the resolution that the flags describe.
 func resolutionFromFlags(env *cmdutil.Env, c *cli.Context) (client.Resolution, error) {
 	r := client.Resolution{Force: c.Bool(cmdutil.FlagForce), Reason: c.String(cmdutil.FlagReason)}
+	attempt := c.Uint64(flagAttempt)
+	if c.IsSet(flagAttempt) && (attempt == 0 || attempt > math.MaxUint32) {
+		return r, cmdutil.UsageErrorf("--%s must be from 1 to %d, not %d", flagAttempt, uint32(math.MaxUint32), attempt)
+	}
+	r.Attempt = uint32(attempt)
 	if c.Bool(flagDone) {
 		r.State = hawser.EffectDone
 	}

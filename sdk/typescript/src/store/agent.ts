@@ -17,6 +17,7 @@ import { timeFor } from "../transport/retry.js";
 import { type Delta, type Saving, type Sending, saveWithMessages, triesDeltas } from "./batch.js";
 import {
   type AnyEffectOptions,
+  currentAttempt,
   type EffectOptions,
   type ParsedEffectOptions,
   type Resolution,
@@ -578,7 +579,9 @@ export class Agent {
    */
   async resolveEffect(id: string, state: "done" | "failed" | "retry", resolution: Resolution): Promise<void> {
     const body = JSON.stringify({ id, state, ...resolutionOf(state, resolution) });
-    await this.db.call("POST", `resolve/${this.name}`, { headers: { "Content-Type": json }, body, write: true });
+    const attempt = resolution.attempt ?? (await currentAttempt(this, id));
+    const headers = { "Content-Type": json, "If-Attempt": String(attempt) };
+    await this.db.call("POST", `resolve/${this.name}`, { headers, body, write: true });
   }
 
   /**

@@ -56,6 +56,17 @@ export interface Resolution {
   result?: unknown;
   /** Resolves the effect although the process that began it still owns the agent. */
   force?: boolean;
+  /**
+   * The attempt whose outcome you determined, counted from 1. By default, the call first reads the current
+   * attempt. From feature level 10 on, the call throws `refused` if another attempt has begun.
+   */
+  attempt?: number;
+}
+
+/** Returns the number of an effect's current attempt. */
+export async function currentAttempt(agent: Handle, id: string): Promise<number | undefined> {
+  const answer = await agent.db.call("GET", `effects/${agent.name}`, { query: { id } });
+  return (answer.json() as { effects: { attempts: number }[] }).effects[0]?.attempts;
 }
 
 /** Converts a resolution to its request body. */

@@ -956,6 +956,7 @@ class Agent:
         reason: str,
         result: Any = None,
         force: bool = False,
+        attempt: int | None = None,
     ) -> None:
         """Record the outcome of an effect that has raised :class:`EffectUnknown`.
 
@@ -966,6 +967,9 @@ class Agent:
             reason: How you found out the outcome.
             result: The result that :meth:`Agent.effect` returns after ``"done"``.
             force: Resolve the effect even though its process still owns the agent.
+            attempt: The attempt whose outcome you found out, counted from 1. By default, the call
+                first reads the current attempt. From feature level 10 on, the call fails with the
+                code ``"refused"`` if another attempt has begun.
 
         Raises:
             OutcomeUnknown: No response arrived, and the call may still be executed.
@@ -977,7 +981,12 @@ class Agent:
             "force": force,
             **resolution_of(state, result),
         }
-        self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
+        if attempt is None:
+            found = self._db.call("GET", "effects/" + self.name, query={"id": id}).json()
+            attempt = found["effects"][0]["attempts"]
+        headers = {"If-Attempt": str(attempt)}
+        data = json.dumps(body).encode()
+        self._db.call("POST", "resolve/" + self.name, headers=headers, body=data, write=True)
 
     def follow_stream(self, *, after: str | None = None) -> StreamReader:
         """Read the agent's output stream, and wait for new events. The agent need not exist yet.
