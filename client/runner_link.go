@@ -42,17 +42,11 @@ func (runnerLink) Preload(ctx context.Context, a *Agent) {
 // CodecGate returns the gate for encoding and decoding states.
 func (l runnerLink) CodecGate() *cpugate.Gate { return l.shared.codecGate }
 
-// FinishEffects records the outcomes that opts would record with a save; see [EffectDone].
-func (runnerLink) FinishEffects(ctx context.Context, claim *Claim, opts []SaveOption) error {
+// EndsEffects reports whether a save with opts records the outcome of an effect; see [EffectDone].
+func (runnerLink) EndsEffects(opts []SaveOption) bool {
 	var o saveOptions
 	for _, opt := range opts {
 		opt.applySave(&o)
 	}
-	fenced := effectOptions{writeOptions: writeOptions{fence: claim.grant.GetToken()}}
-	for _, end := range o.effects {
-		if _, err := claim.agent.finishEffect(ctx, end, fenced); err != nil {
-			return err
-		}
-	}
-	return nil
+	return len(o.effects) > 0
 }

@@ -144,3 +144,21 @@ func TestQueues_MatchRecomputationWithHalfFullInboxes(t *testing.T) {
 	g.restore()
 	g.checkEmptied()
 }
+
+// Claim: after a postponement without a delay, the claim's next postponement counts no failure. Workers
+// postpone the senders of a full inbox in that way, also on nodes of earlier levels.
+func TestQueues_PostponementWithoutFailure(t *testing.T) {
+	for _, level := range []uint32{table.Level4, table.Level9, fsm.MaxLevel} {
+		q := newQueueTester(t, level)
+		q.do(q.saving("crew/a", "hawser.queue=crew", "hawser.wake=0"))
+		due := q.wantClaims(q.claiming("crew", 1, ""), "crew/a").Due[0]
+		q.do(&queue.Postpone{Agent: due.Agent, Fence: q.fence("crew/a")})
+		q.do(&queue.Postpone{Agent: due.Agent, Fence: q.fence("crew/a"), Delay: time.Second})
+		q.do(&claim.EndLease{Lease: due.Lease})
+		q.wantClaims(q.claiming("crew", 1, ""))
+		q.stamp += int64(time.Second)
+		if got := q.wantClaims(q.claiming("crew", 1, ""), "crew/a").Due[0].Failures; got != 0 {
+			t.Errorf("level %d: the grant has %d failures, want 0", level, got)
+		}
+	}
+}

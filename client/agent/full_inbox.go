@@ -14,7 +14,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/internal/link"
-	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
 const (
@@ -24,8 +23,8 @@ const (
 	// pausePerWaiter is the time that each agent without a slot adds to the pause between the attempts of a
 	// refused save, up to maxCrowdedPause. Refusals pass through the log, and would slow the recipient down.
 	pausePerWaiter, maxCrowdedPause = 8 * time.Millisecond, 4 * time.Second
-	// maxLoggedRecipients is the number of full inboxes that one call of [Serve] logs.
-	maxLoggedRecipients = 100
+	// fullInboxLogInterval is the min time between two warnings of one call of [Serve] about full inboxes.
+	fullInboxLogInterval = time.Minute
 )
 
 // errPostponed ends the ownership of a served agent whose save has given up its result.
@@ -37,30 +36,54 @@ type recipients struct {
 	served string
 	log    *slog.Logger
 
-	mu     sync.Mutex
-	logged map[string]bool // guarded by mu
+	mu sync.Mutex // guards the fields below
+	// refusedSince is the time of the first refusal since a waiting save last succeeded, or zero.
+	refusedSince time.Time
+	loggedAt     time.Time
 }
 
 func newRecipients(namespace, prefix string, log *slog.Logger) *recipients {
 	prefix, _ = hawser.NewPrefix(prefix) // an invalid prefix gets no claims
-	return &recipients{served: namespace + "/" + strings.TrimSuffix(prefix, "/") + "/", log: log, logged: map[string]bool{}}
+	return &recipients{served: namespace + "/" + strings.TrimSuffix(prefix, "/") + "/", log: log}
 }
 
 func (r *recipients) isServed(recipient string) bool {
 	return strings.HasPrefix(recipient+"/", r.served)
 }
 
-// logFull logs that an inbox is full, once per recipient.
-func (r *recipients) logFull(ctx context.Context, recipient string) {
+// recordRefusal records that a recipient's inbox is full, and logs that unless it has done so recently.
+func (r *recipients) recordRefusal(ctx context.Context, recipient string) {
+	now := time.Now()
 	r.mu.Lock()
-	isNew := !r.logged[recipient] && len(r.logged) < maxLoggedRecipients
-	if isNew {
-		r.logged[recipient] = true
+	if r.refusedSince.IsZero() {
+		r.refusedSince = now
+	}
+	isDue := now.Sub(r.loggedAt) >= fullInboxLogInterval
+	if isDue {
+		r.loggedAt = now
 	}
 	r.mu.Unlock()
-	if isNew {
+	if isDue {
 		r.log.WarnContext(ctx, "serve: an inbox is full, so the saves that send to it wait until the recipient catches up", "recipient", recipient)
 	}
+}
+
+// recordSuccess records that a save has succeeded after a refusal.
+func (r *recipients) recordSuccess() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refusedSince = time.Time{}
+}
+
+// postponement returns the delay for an agent whose save has given up. It grows while no waiting save
+// succeeds, so that a recipient that has stopped does not keep the slots busy with repeated steps.
+func (r *recipients) postponement() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.refusedSince.IsZero() {
+		return 0
+	}
+	return min(time.Since(r.refusedSince), maxRetry).Truncate(time.Second)
 }
 
 // fullRecipient returns the agent whose full inbox has caused err, with its namespace, or "".
@@ -97,33 +120,47 @@ func (w *inboxWait) pause(backoff time.Duration) time.Duration {
 	return pause
 }
 
+func (w *inboxWait) hasBegun() bool { return !w.slotDeadline.IsZero() }
+
 func (w *inboxWait) end() {
 	if w.retakeSlot != nil {
 		w.retakeSlot()
 	}
 }
 
+// waitsForInbox reports whether err refuses a served save because of another agent's full inbox.
+func (t *ownership[S]) waitsForInbox(err error) bool {
+	recipient := fullRecipient(err)
+	return t.served != nil && recipient != "" && recipient != t.claim.Agent().ID().String()
+}
+
 // meetFullInbox handles the refusal of a served save. It returns errPostponed if the save must give up,
 // and nil if the save must be retried.
 func (t *ownership[S]) meetFullInbox(ctx context.Context, w *inboxWait, a *attempt[S], refusal error) error {
 	served, recipient := t.served, fullRecipient(refusal)
-	served.recipients.logFull(ctx, recipient)
+	served.recipients.recordRefusal(ctx, recipient)
 	t.tracker.blockSave(refusal)
-	if w.slotDeadline.IsZero() {
+	if !w.hasBegun() {
 		w.slotDeadline = time.Now().Add(minSlotWait + rand.N(maxSlotWait-minSlotWait))
+		if t.cfg.OnEvent != nil { // emit would also log a line for each of thousands of senders
+			t.cfg.OnEvent(Event{Kind: Stalled, Agent: t.cfg.Name, At: time.Now(), Err: refusal})
+		}
 	}
 	w.minPause = min(time.Duration(served.slots.waiting())*pausePerWaiter, maxCrowdedPause)
+	// An effect's outcome must be saved together with the state that reflects it.
+	mustWait := a.unknown || link.Of(t.client).EndsEffects(a.opts) || t.tracker.hasBegunEffects()
+	isOverdue := served.recipients.isServed(recipient) && !time.Now().Before(w.slotDeadline)
 	if w.retakeSlot == nil {
-		w.retakeSlot = served.slots.leave(served, a.unknown)
+		w.retakeSlot = served.slots.beginSaving(served, mustWait && isOverdue)
 	}
 	if w.retakeSlot != nil {
 		served.hasLeftSlot.Store(true)
 	}
-	blocksRecipient := w.retakeSlot == nil && served.recipients.isServed(recipient) && !time.Now().Before(w.slotDeadline)
-	if a.unknown || (!blocksRecipient && !t.isGraceOver()) {
+	blocksRecipient := w.retakeSlot == nil && isOverdue
+	if mustWait || (!blocksRecipient && !t.isGraceOver()) {
 		return nil
 	}
-	return t.giveUp(ctx, a)
+	return t.giveUp()
 }
 
 // isGraceOver reports whether the worker was stopped, and a save has since been refused for Config.Grace.
@@ -138,13 +175,9 @@ func (t *ownership[S]) isGraceOver() bool {
 	return time.Since(t.refusedAfterStop) >= t.cfg.Grace
 }
 
-// giveUp records the effects that a save would have finished, and ends the ownership. It returns nil
-// instead if the repeated step would find an effect with an unknown outcome.
-func (t *ownership[S]) giveUp(ctx context.Context, a *attempt[S]) error {
-	if err := link.Of(t.client).FinishEffects(watchdog.WithTracker(ctx, t.tracker), t.claim, a.opts); err != nil {
-		return nil //nolint:nilerr // the save's next attempt reports a permanent error
-	}
-	isIdle := !t.tracker.hasBegunEffects() && t.tracker.unlessEffects(func() {
+// giveUp ends the ownership. It returns nil instead if that would interrupt an effect.
+func (t *ownership[S]) giveUp() error {
+	isIdle := t.tracker.unlessEffects(func() {
 		t.served.isPostponed.Store(true)
 		t.quit(errPostponed)
 	})

@@ -105,16 +105,25 @@ type hubFleet struct {
 	hub    string
 	// savesMidStep makes the senders call Turn.Save.
 	savesMidStep bool
+	// savesOutcome makes the senders save their effects' outcomes together with their findings.
+	savesOutcome bool
+	// isAnswered is set once the agent "chat/asker" has the answer of the agent "oracle".
+	isAnswered atomic.Bool
 
 	collector      collector
 	warnings       lineCounter
 	steps, charges atomic.Int64
 	// saves counts the calls of Save.
 	saves atomic.Int64
+	// stalls counts the events Stalled.
+	stalls atomic.Int64
 }
 
 // waitingSaves is the number of saves that may wait without a slot.
 const waitingSaves = 500
+
+// maxSlotWait is the time after which a save without such a place gives up.
+const maxSlotWait = 3 * time.Second
 
 // startHubFleet makes the senders due before the hub.
 func startHubFleet(t *testing.T, hub string, senders int) *hubFleet {
@@ -147,10 +156,16 @@ func (f *hubFleet) count(call client.Call) {
 	}
 }
 
+func (f *hubFleet) countStall(e agent.Event) {
+	if e.Kind == agent.Stalled {
+		f.stalls.Add(1)
+	}
+}
+
 func (f *hubFleet) serve() (stop func()) {
 	service := agent.Service[tally]{
 		Prefix: "chat", Concurrency: 2,
-		Config:  agent.Config[tally]{TTL: 10 * time.Minute, StepLimit: 2 * time.Second, Logger: f.warnings.logger()},
+		Config:  agent.Config[tally]{TTL: 10 * time.Minute, StepLimit: 2 * time.Second, Logger: f.warnings.logger(), OnEvent: f.countStall},
 		OnError: func(name string, err error) { f.t.Errorf("%s has failed: %v", name, err) },
 	}
 	ctx, cancel := context.WithCancel(f.t.Context())
@@ -177,15 +192,20 @@ func (f *hubFleet) step(ctx context.Context, turn *agent.Turn[tally]) error {
 	if _, err := turn.Message(ctx); err != nil {
 		return err
 	}
-	effect, mayRun, err := turn.Claim().BeginEffect(ctx, "charge", hawser.OnUnknownAsk)
-	if err != nil {
+	if name == "chat/asker" {
+		_, err := turn.Ask(ctx, "oracle", []byte("may I?"))
+		f.isAnswered.Store(err == nil)
 		return err
 	}
-	if mayRun {
+	if f.savesOutcome {
+		return f.chargeAndSend(ctx, turn)
+	}
+	_, err := turn.Effect(ctx, "charge", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
 		f.charges.Add(1)
-		turn.With(client.EffectDone("charge", nil))
-	} else if effect.State != hawser.EffectDone {
-		return fmt.Errorf("the effect has the state %v", effect.State)
+		return []byte("paid"), nil
+	})
+	if err != nil {
+		return err
 	}
 	turn.Send(f.hub, []byte(name))
 	if !f.savesMidStep {
@@ -195,6 +215,18 @@ func (f *hubFleet) step(ctx context.Context, turn *agent.Turn[tally]) error {
 		return err
 	}
 	time.Sleep(time.Second) // the worker checks for a hang meanwhile
+	return nil
+}
+
+// chargeAndSend relies on the save to record the effect's outcome and send the finding atomically.
+func (f *hubFleet) chargeAndSend(ctx context.Context, turn *agent.Turn[tally]) error {
+	_, mayRun, err := turn.Claim().BeginEffect(ctx, "charge", hawser.OnUnknownAsk)
+	if err != nil || !mayRun {
+		return err
+	}
+	f.charges.Add(1)
+	turn.With(client.EffectDone("charge", nil))
+	turn.Send(f.hub, []byte(turn.Claim().Agent().ID().Name))
 	return nil
 }
 
@@ -250,14 +282,75 @@ func TestServe_SendersLetTheirHubRun(t *testing.T) {
 				if repeated := f.steps.Load() - senders; repeated < 1 || repeated > 2*(heldFor+1) {
 					t.Errorf("%d steps were repeated, want some, and at most one per slot and second", repeated)
 				}
-				release()
-				f.expectFindings(senders)
 				if n := f.warnings.count.Load(); n != 1 {
 					t.Errorf("%d lines are logged, want 1", n)
 				}
+				if n := f.stalls.Load(); n < senders {
+					t.Errorf("OnEvent got %d stalls, want one for each of %d senders", n, senders)
+				}
+				release()
+				f.expectFindings(senders)
 			})
 		})
 	}
+}
+
+// Claim: while a hub stays down, postponed steps are repeated less and less often, and count no failure.
+func TestServe_PostponesLongerForAHubThatStaysFull(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const senders = waitingSaves + 2
+		f := startHubFleet(t, "chat/hub", senders)
+		release := f.holdHub()
+		f.serve()
+		time.Sleep(30 * time.Second)
+		if repeated := f.steps.Load() - senders; repeated < 2 || repeated > 10 {
+			t.Errorf("two senders have repeated %d steps in 30 s, want 2 to 10", repeated)
+		}
+		release()
+		f.expectFindings(senders)
+	})
+}
+
+// Claim: a save that records an effect's outcome is not given up, so the outcome is never stored without it.
+func TestServe_KeepsAnOutcomeWithItsSave(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const senders = waitingSaves + 6
+		f := startHubFleet(t, "chat/hub", senders)
+		f.savesOutcome = true
+		release := f.holdHub()
+		f.serve()
+		time.Sleep(2 * maxSlotWait)
+		release()
+		f.expectFindings(senders)
+	})
+}
+
+// Claim: waiting saves take no place from a question.
+func TestServe_AsksBesideWaitingSaves(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const senders = waitingSaves
+		f := startHubFleet(t, "chat/hub", senders)
+		cfg, _ := config("oracle")
+		start(t, f.client, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			question, err := turn.Message(ctx)
+			if err != nil {
+				return err
+			}
+			time.Sleep(time.Second)
+			turn.Answer(question, nil)
+			return nil
+		})
+		release := f.holdHub()
+		f.serve()
+		eventually(t, "all senders wait", func() bool { return f.stalls.Load() == senders })
+		post(t, f.client, "chat/asker", "go")
+		eventually(t, "the answer arrives", f.isAnswered.Load)
+		release()
+		f.expectFindings(senders)
+	})
 }
 
 // Claim: no step is repeated for a recipient outside the prefix, even beyond the allowance.
@@ -278,7 +371,7 @@ func TestServe_NeverPostponesForAnotherPrefix(t *testing.T) {
 	})
 }
 
-// Claim: a worker that stops while its saves wait reports no failure, and records their effects.
+// Claim: a worker that stops while its saves wait reports no failure, and no effect runs again.
 func TestServe_StopsWhileAnInboxIsFull(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const senders = 5

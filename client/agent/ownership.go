@@ -459,6 +459,9 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		v, err := t.claim.Save(ctx, a.state, slices.Concat(a.opts, common)...)
 		if err == nil {
+			if full.hasBegun() {
+				t.served.recipients.recordSuccess()
+			}
 			a.executed = true
 			t.keep(v.Number, a.state)
 			t.served.saved(v)
@@ -477,7 +480,7 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 			return v, err
 		}
 		switch {
-		case t.served != nil && hawser.ReasonOf(err) == hawser.ReasonInboxFull:
+		case t.waitsForInbox(err):
 			if err := t.meetFullInbox(ctx, &full, a, err); err != nil {
 				return v, err
 			}

@@ -58,7 +58,8 @@ const (
 //
 // A save that sends to a full inbox waits without counting against Concurrency, and keeps its claim and
 // result. If too many wait and the recipient is under Prefix, the agent is postponed instead, so that the
-// recipient can run. That is no failure, but the step is repeated. Its finished effects are not.
+// recipient can run. That is no failure, but the step is repeated. Its effects are not. A save with
+// [client.EffectDone] or [client.EffectFailed] is never postponed.
 //
 // With Config.Participant, a transaction wakes its participants for their votes, from feature level 9 on.
 // A vote ignores the agent's wake time, limit and backoff, changes none of them, and causes no step.
@@ -181,8 +182,7 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 		return
 	}
 	if a.isPostponed.Load() {
-		postpone(ctx, a.Claim, 0) // moves the agent to the end of its queue, and counts no failure
-		releaseClaim(ctx, a.Claim)
+		endPostponed(ctx, a)
 		return
 	}
 	var delay time.Duration
@@ -194,6 +194,16 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 		s.reportFailure(ctx, a, delay, err)
 	} else if a.isIgnoring {
 		delay = a.unreadDelay()
+	}
+	releaseFor(ctx, a.Claim, delay)
+}
+
+// endPostponed releases an agent whose save has given up its result, and counts no failure.
+func endPostponed(ctx context.Context, a *activation) {
+	postpone(ctx, a.Claim, 0) // only a claim's first postponement can count a failure, and only with a delay
+	var delay time.Duration
+	if ctx.Err() == nil { // after a stop, another worker can take the agent at once
+		delay = a.recipients.postponement()
 	}
 	releaseFor(ctx, a.Claim, delay)
 }

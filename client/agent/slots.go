@@ -6,13 +6,18 @@ package agent
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/hawserdb/hawser"
 )
 
-// maxAsking is the max number of steps that wait for answers or inboxes without a slot, unless the concurrency
-// is higher.
+// maxAsking is the max number of steps that wait for answers without a slot, unless the concurrency is
+// higher. Saves that wait for inboxes use the places that are left.
 const maxAsking = 500
+
+// extraPlaceInterval is the min time between two places beyond that number. They go to saves that cannot be
+// postponed, and would otherwise keep all slots from their own recipient.
+const extraPlaceInterval = 10 * time.Second
 
 // slots limits the agents that one call of [Serve] runs. A step that waits for an answer or for a full
 // inbox uses no slot, because the recipient may need that slot. The step then continues without waiting for a
@@ -25,6 +30,11 @@ type slots struct {
 	// running holds the claimed agents, and asking counts the open questions and waiting saves of each.
 	running map[*activation]bool
 	asking  map[*activation]int
+	// saving is the number of waiting saves. They take no place from questions, because a question
+	// without a place fails its step.
+	saving int
+	// exceededAt is when a save last got an extra place.
+	exceededAt time.Time
 }
 
 func newSlots(size int) *slots {
@@ -77,23 +87,43 @@ func (s *slots) allowance() int { return max(maxAsking, s.size) }
 
 // beginAsking frees the slot of an agent until the caller calls end.
 func (s *slots) beginAsking(a *activation) (end func(), err error) {
-	if end = s.leave(a, false); end == nil {
+	end = s.leave(a, func() bool { return len(s.asking)-s.saving < s.allowance() })
+	if end == nil {
 		return func() {}, hawser.Errorf(hawser.CodeUnavailable, "ask", a.Agent().ID().Name,
-			"%d steps of this worker already wait for answers or for full inboxes; a retry of the step gets its answer", s.allowance())
+			"%d steps of this worker already wait for answers; a retry of the step gets its answer", s.allowance())
 	}
 	return end, nil
 }
 
-// leave frees the slot of an agent until the caller calls retake. It returns nil if too many agents wait.
-// Agents that cannot be postponed have a reserve, because they could otherwise occupy all slots.
-func (s *slots) leave(a *activation, usesReserve bool) (retake func()) {
-	limit := s.allowance()
-	if usesReserve {
-		limit += s.size
+// beginSaving frees the slot of an agent until the caller calls end. It returns nil if too many agents wait.
+// If mayExceed is set, the agent can get an extra place; see extraPlaceInterval.
+func (s *slots) beginSaving(a *activation, mayExceed bool) (end func()) {
+	retake := s.leave(a, func() bool {
+		if len(s.asking) < s.allowance() {
+			return true
+		}
+		if !mayExceed || time.Since(s.exceededAt) < extraPlaceInterval {
+			return false
+		}
+		s.exceededAt = time.Now()
+		return true
+	})
+	if retake == nil {
+		return nil
 	}
+	s.change(func() { s.saving++ })
+	return func() {
+		s.change(func() { s.saving-- })
+		retake()
+	}
+}
+
+// leave frees the slot of an agent until the caller calls retake. It returns nil if the agent needs a place
+// among the waiting agents, and hasPlace returns false. It holds s.mu while it calls hasPlace.
+func (s *slots) leave(a *activation, hasPlace func() bool) (retake func()) {
 	isFull := false
 	s.change(func() {
-		isFull = s.asking[a] == 0 && len(s.asking) >= limit
+		isFull = s.asking[a] == 0 && !hasPlace()
 		if !isFull && s.running[a] {
 			s.asking[a]++
 		}

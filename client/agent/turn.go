@@ -147,7 +147,8 @@ func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 // Send sends a message to another agent, atomically with the next save. A step may send at most
 // hawser.MaxEmitted messages, with a total size of hawser.MaxEmittedBytes. If the other agent has
 // not started yet, the save waits for it, and a [Stalled] event names it. Under [Serve],
-// the step fails instead. [client.CreateRecipient] creates the other agent.
+// the step fails instead. [client.CreateRecipient] creates the other agent. The save also waits
+// while that agent's inbox is full; see [Serve].
 func (t *Turn[S]) Send(to string, payload []byte, opts ...client.MessageOption) {
 	t.load = t.load.add(load{emitted: 1, bytes: len(payload)})
 	t.opts = append(t.opts, client.Emit(to, slices.Clone(payload), opts...))

@@ -375,7 +375,7 @@ type Postpone struct {
 	Agent hawser.AgentID
 	Fence uint64
 	// Delay is the time until the agent is due again. A Delay of 0 does not increase the agent's
-	// failure count.
+	// failure count, and neither does a later postponement under the same claim.
 	Delay time.Duration
 }
 

@@ -15,7 +15,7 @@ from relay import Relay
 from test_serve import HOUR, TTL, serving
 from wait import until
 
-from hawserdb import AsyncHawser, Hawser
+from hawserdb import AsyncHawser, Done, Hawser
 from hawserdb._agents import full_inbox, worker
 from hawserdb._workers.queue import Claimer
 
@@ -159,6 +159,51 @@ def test_beyond_the_allowance_a_save_yields_to_a_served_recipient(
     crew.check(last_payloads(hub))
     assert len(effects) == SENDERS
     assert {grant.failures for grant in grants} == {0}
+    assert len(caplog.messages) == 1
+
+
+def test_a_step_is_postponed_for_as_long_as_the_inbox_has_been_full(hawser, agent, monkeypatch):
+    monkeypatch.setattr(worker, "MAX_ASKING", 1)
+    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0.01)
+    delays, postpone = collections.defaultdict(list), worker.postpone
+    monkeypatch.setattr(
+        worker,
+        "postpone",
+        lambda own, delay: delays[own.hold].append(delay) or postpone(own, delay),
+    )
+    hub = hawser.agent(agent.name + "/hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+    with hub.claim(ttl=TTL), serving(hawser, agent.name, crew.step, concurrency=1):
+        until(lambda: any(max(of_claim, default=0) >= 1 for of_claim in list(delays.values())))
+    assert {of_claim[0] for of_claim in delays.values()} == {0}  # no failure is counted
+
+
+def test_waiting_saves_take_no_place_from_a_question(hawser, agent, monkeypatch, caplog):
+    monkeypatch.setattr(worker, "MAX_ASKING", SENDERS)
+    waits = count_waits(monkeypatch)
+    hub, oracle = hawser.agent(agent.name + "-hub"), hawser.agent(agent.name + "-oracle")
+    fill(hawser, hub.name)
+    oracle.save(0)
+    crew, asker = Crew(hawser, agent.name, hub.name), hawser.agent(agent.name + "/asker")
+
+    def step(turn):
+        turn.receive()
+        if turn.agent.name == asker.name:
+            turn.ask(oracle.name, "may I?")
+        else:
+            crew.send(turn)
+
+    def answer(turn):
+        turn.answer(turn.receive(), "yes")
+        raise Done
+
+    with serving(hawser, agent.name, step, concurrency=1):
+        until(lambda: len(waits) == SENDERS)
+        asker.send("go", create=True)
+        until(lambda: oracle._inbox(0, 0))
+        hawser.run(oracle.name, answer, start=0)
+        until(lambda: not asker._inbox(0, 0))
     assert len(caplog.messages) == 1
 
 

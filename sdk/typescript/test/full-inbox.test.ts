@@ -103,7 +103,7 @@ test("more senders than may wait do not block their hub, and repeat no effect", 
 function saveWithoutPlace(recipient: string, firstCode: string): Promise<void> {
   const codes = [firstCode, "overloaded", "overloaded"]; // their backoffs outlast `minBlocking`
   const own = { name: "crew/a", check: () => {} } as Owned;
-  const slot = { mayWait: () => false, beginWait: () => assert.fail("there is no place"), hasFreeSlot: () => false };
+  const slot = { beginSaveWait: () => undefined, beginWait: () => assert.fail("there is no place"), hasFreeSlot: () => false };
   const attempt = async () => {
     const code = codes.shift();
     if (code) throw new HawserError({ code, retry: "backoff", reason_code: "inbox_full" });
@@ -117,10 +117,19 @@ test("a save without a place gives up only for a served recipient, and only if i
   await saveWithoutPlace("crew/hub", "outcome_unknown");
 });
 
+test("a step is postponed for as long as the inbox has been full", async (t) => {
+  let time = 0;
+  t.mock.method(performance, "now", () => time);
+  const givenUp = saveWithoutPlace("crew/hub", "overloaded");
+  await setImmediate();
+  time = 7500;
+  await assert.rejects(givenUp, { delay: 7000 });
+});
+
 test("saves that wait for one inbox share their retries, and all follow when it has space", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const own = { name: "crew/a", check: () => {} } as Owned;
-  const slot = { mayWait: () => true, beginWait: () => () => {}, hasFreeSlot: () => true };
+  const slot = { beginSaveWait: () => () => {}, beginWait: () => () => {}, hasFreeSlot: () => true };
   const inboxes = new FullInboxes("crew", undefined, () => {});
   let isFull = true;
   let [refused, saved] = [0, 0];

@@ -17,10 +17,19 @@ export const inboxTiming = {
 const placeInterval = 100; // ms between two checks for a place among the waiting handlers
 const stopInterval = 500; // ms between two checks for a stop, once the save has such a place
 const growthInterval = 4; // successful retries after which one more may be in flight
+const maxPostponement = 60; // seconds
 const maxLogged = 1000; // recipients; further ones are not logged
 
 /** Thrown if a save has stopped waiting for an inbox. The step is repeated later, and has not failed. */
-export class InboxStillFull extends Error {}
+export class InboxStillFull extends Error {
+  /** The time in ms after which the step should be repeated. */
+  readonly delay: number;
+
+  constructor(recipient: string, delay: number) {
+    super(`the inbox of ${recipient} is full; the step will run again`);
+    this.delay = delay;
+  }
+}
 
 /** A save of a served agent. */
 export interface ServedSave {
@@ -135,6 +144,16 @@ class RetryQueue {
   #backoff = inboxTiming.minBackoff;
   #advances = 0; // since the last backoff
   #timer: ReturnType<typeof setTimeout> | undefined;
+  #fullSince = performance.now(); // the queue's start, or its last advance
+
+  /**
+   * Returns the time in ms until a step that was given up is repeated. It grows while no save succeeds, so that a
+   * recipient that has stopped does not keep the slots busy with repeated steps.
+   */
+  postponement(): number {
+    const seconds = Math.floor((performance.now() - this.#fullSince) / 1000);
+    return 1000 * Math.min(seconds, maxPostponement);
+  }
 
   add(beginTurn: () => void): void {
     this.#waiting.add(beginTurn);
@@ -149,6 +168,7 @@ class RetryQueue {
   /** Records that the inbox has not refused a save. The next save follows at once, and sometimes a second one. */
   advance(): void {
     this.#backoff = inboxTiming.minBackoff;
+    this.#fullSince = performance.now();
     this.#advances++;
     this.#beginTurns(this.#advances % growthInterval === 0 ? 2 : 1);
   }
@@ -212,8 +232,8 @@ class Wait {
         this.#save.own.check();
         const hasPlace = this.#takePlace();
         const isBlocking = !hasPlace && performance.now() >= giveUpAt;
-        if (isBlocking || this.#stop?.aborted)
-          throw new InboxStillFull(`the inbox of ${recipient} is full; the step will run again`);
+        if (this.#stop?.aborted) throw new InboxStillFull(recipient, 0);
+        if (isBlocking) throw new InboxStillFull(recipient, queue.postponement());
         await this.#sleep(hasPlace ? stopInterval : placeInterval);
       }
     } finally {
@@ -223,8 +243,7 @@ class Wait {
 
   /** Frees the slot if another handler may wait, and reports whether the slot is free. */
   #takePlace(): boolean {
-    const { slot } = this.#save;
-    if (!this.#leave && slot.mayWait()) this.#leave = slot.beginWait();
+    this.#leave ??= this.#save.slot.beginSaveWait();
     return this.#leave !== undefined;
   }
 

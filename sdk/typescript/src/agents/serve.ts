@@ -267,7 +267,10 @@ class DueRunner<S> extends Runner<S> {
       );
     } catch (error) {
       if (own.signal.aborted) return undefined;
-      if (error instanceof InboxStillFull) return 0; // moves the agent to the back of its queue, and counts no failure
+      if (error instanceof InboxStillFull) {
+        this.#grant.isBlameless = true;
+        return error.delay;
+      }
       const delay = Math.max(retryDelay(failures + this.#retries), retryAfterMs(error));
       const text = error instanceof Error && !isTransient(error) ? (error.stack ?? error) : error;
       this.warn(`will retry in ${(delay / 1000).toFixed(1)} s: ${scrub(String(text))}`);

@@ -31,6 +31,8 @@ export interface Grant {
   reason: "wake" | "message" | "expired" | "vote";
   /** Why the agent cannot vote. The handler of a vote claim sets it, and the waiting transactions name it if they time out. */
   voteFailure?: string;
+  /** The handler sets it if its delay must not count as a failure. */
+  isBlameless?: boolean;
   /** The number of postponements and expired claims since the agent's last save. */
   failures: number;
   /** The agent's state, or `undefined` if it was too large to be sent with the claim. */
@@ -65,10 +67,10 @@ interface WireClaim extends Pick<Grant, "version" | "reason" | "failures"> {
 
 /** A handler's share of its worker's concurrency. */
 export interface Slot {
-  /** Frees the slot during a wait for another agent, until the result is called. It throws unless `mayWait` is true. */
+  /** Frees the slot during a wait for another agent, until the result is called. It throws if too many wait. */
   beginWait(): () => void;
-  /** Reports whether the handler may wait without its slot. The number of such handlers is limited. */
-  mayWait(): boolean;
+  /** Like `beginWait` for a save that waits for an inbox, but returns `undefined` if too many handlers wait. */
+  beginSaveWait(): (() => void) | undefined;
   /** Reports whether the worker would claim another agent. */
   hasFreeSlot(): boolean;
 }
@@ -107,10 +109,10 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
   const freeSlots = () => concurrency - running.size + asking.size;
   const hasFreeSlot = () => freeSlots() > 0 && !signal?.aborted;
   const limit = options.maxWaiting ?? Math.max(maxAsking, concurrency);
-  const mayWait = (hold: Hold) => asking.has(hold) || asking.size < limit;
+  let waitingSaves = 0; // they take no place from questions, because a question without one fails
   // After the wait, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
   const beginWait = (hold: Hold) => {
-    if (!mayWait(hold)) {
+    if (!asking.has(hold) && asking.size - waitingSaves >= limit) {
       const detail = `${limit} steps of this worker already wait for answers; a retry of the step gets its answer`;
       throw new HawserError({ code: "unavailable", retry: "backoff", detail });
     }
@@ -123,6 +125,15 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
     onFree();
     return () => count(-1);
   };
+  const beginSaveWait = (hold: Hold) => {
+    if (!asking.has(hold) && asking.size >= limit) return undefined;
+    const endWait = beginWait(hold);
+    waitingSaves++;
+    return () => {
+      waitingSaves--;
+      endWait();
+    };
+  };
   try {
     while (!signal?.aborted) {
       try {
@@ -133,7 +144,7 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
           await (signal ? unlessAborted(free, signal) : free);
         }
         for (const grant of await claimOnce(db, options, Math.ceil(freeSlots()))) {
-          const slot = { beginWait: () => beginWait(grant.hold), mayWait: () => mayWait(grant.hold), hasFreeSlot };
+          const slot = { beginWait: () => beginWait(grant.hold), beginSaveWait: () => beginSaveWait(grant.hold), hasFreeSlot };
           const work = () => options.handle(grant, slot);
           const handled = handle(db, options, grant, work).finally(() => {
             asking.delete(grant.hold);
@@ -277,6 +288,8 @@ async function handle(
   try {
     let delay = await quarantineDelay(db, options, grant);
     if (delay === undefined && !options.signal?.aborted && hold.left > 0) delay = await work();
+    // Only a claim's first postponement can count a failure, and only with a delay.
+    if (delay && grant.isBlameless) await postpone(db, hold, 0);
     if (delay !== undefined) await postpone(db, hold, delay, grant.voteFailure);
   } finally {
     if (hold.times.end !== "stalled") await release(db, hold); // a stalled claim expires, which counts as a failure

@@ -32,6 +32,7 @@ MIN_PAUSE, MAX_PAUSE = 0.25, 3.0  # seconds between two attempts at an inbox tha
 # would repeat the steps as fast as the worker can run them.
 SLOT_TIME = 1.0
 GROWTH = 8  # consecutive successes after which one more save may be in flight
+MAX_POSTPONEMENT = 60  # seconds
 LOG_INTERVAL = 60.0  # min seconds between two warnings of a worker
 
 # The recipient whose inbox is full. A node of 0.8.0 or older names none, so this may list several.
@@ -48,13 +49,17 @@ class StepGivenUp(HawserError):
     code = "overloaded"
     retry = "backoff"
     reason_code = "inbox_full"
+    delay = 0
+    """The seconds after which the step should be repeated."""
 
 
 class Slot(NamedTuple):
     """The parts of a worker that the runner of one claim uses."""
 
     free: Callable[[], contextlib.AbstractContextManager[object]]
-    """Frees the slot during a block. Raises Unavailable if too many steps have no slot."""
+    """Frees the slot while a question waits. Raises Unavailable if too many questions wait."""
+    free_for_save: Callable[[], contextlib.AbstractContextManager[object]]
+    """Frees the slot while a save waits. Raises Unavailable if too many steps have no slot."""
     is_stopped: Callable[[], bool]
     inboxes: FullInboxes
 
@@ -67,6 +72,7 @@ class _Queue:
     pause: float = MIN_PAUSE
     turns: int = 0  # the saves that may try without a pause
     successes: int = 0  # since the last refusal
+    full_since: float = field(default_factory=now)  # the queue's start, or its last success
     saves: collections.deque[InboxWait] = field(default_factory=collections.deque)
 
 
@@ -117,6 +123,15 @@ class FullInboxes:
                 return math.inf
             return 0 if queue.turns else queue.next_at - now()
 
+    def postponement(self, full: Recipients) -> int:
+        """Return the seconds until a step that was given up is repeated.
+
+        The delay grows while no save succeeds, so that a recipient that has stopped does not keep
+        the slots busy with repeated steps.
+        """
+        with self._lock:
+            return int(min(now() - self._queues[full].full_since, MAX_POSTPONEMENT))
+
     def leave(self, save: InboxWait, full: Recipients) -> None:
         """Remove a save from its queue. If its turn has come, that turn is used up."""
         with self._lock:
@@ -142,6 +157,7 @@ class FullInboxes:
             queue = self._queues.get(full)
             if not queue:
                 return
+            queue.full_since = now()
             queue.successes += 1
             queue.turns += 1 if queue.successes % GROWTH else 2
             queue.next_at, queue.pause = now() + with_jitter(MIN_PAUSE), MIN_PAUSE
@@ -225,7 +241,9 @@ class InboxWait(contextlib.ExitStack):
         self._pause = min(2 * self._pause, MAX_PAUSE)
         try:
             if not await self._await_turn():
-                raise StepGivenUp(f"the inbox of {_names(full)} is full; the step will be repeated")
+                end = StepGivenUp(f"the inbox of {_names(full)} is full; the step will be repeated")
+                end.delay = 0 if self._slot.is_stopped() else self._inboxes.postponement(full)
+                raise end
         finally:
             self._inboxes.set_in_slot(self, has_slot=False)
             self._inboxes.leave(self, full)
@@ -261,7 +279,7 @@ class InboxWait(contextlib.ExitStack):
             return
         self._inboxes.set_in_slot(self, has_slot=True)
         with contextlib.suppress(Unavailable):
-            self.enter_context(self._slot.free())
+            self.enter_context(self._slot.free_for_save())
             self._has_slot = False
             self._inboxes.set_in_slot(self, has_slot=False)
             self._inboxes.offer_place()  # several places may have been offered to this save

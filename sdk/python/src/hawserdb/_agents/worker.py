@@ -89,6 +89,7 @@ class Worker:
         self._inboxes = FullInboxes(prefix)
         # The open questions and waiting saves of each step that has no slot.
         self._asking = collections.Counter[Grant]()
+        self._waiting_saves = 0
         self._topics = [Topic(topic)] if topic else []
         self._votes: Worker | None = None
         if prepare and not topic:
@@ -143,25 +144,28 @@ class Worker:
             return not self._claims.is_stopped and self._offer().agents > 0
 
     @contextlib.contextmanager
-    def _without_slot(self, grant: Grant) -> Iterator[None]:
+    def _without_slot(self, grant: Grant, *, is_save: bool) -> Iterator[None]:
         """Free a step's slot while it waits for another agent, which may need that slot.
 
         The step then continues without waiting for a slot: it may hold a lock that the other steps
-        need.
+        need. Saves take no place from questions, because a question without one fails.
         """
         with self._changed:
             limit = max(MAX_ASKING, self._concurrency)
-            if grant not in self._asking and len(self._asking) >= limit:
+            waiting = len(self._asking) - (0 if is_save else self._waiting_saves)
+            if grant not in self._asking and waiting >= limit:
                 raise Unavailable(
-                    f"{limit} steps of this worker already wait for answers or inboxes; "
+                    f"{limit} steps of this worker already wait for answers; "
                     "a retry of the step gets its answer"
                 )
             self._asking[grant] += 1
+            self._waiting_saves += is_save
             self._changed.notify_all()
         try:
             yield
         finally:
             with self._changed:
+                self._waiting_saves -= is_save
                 self._asking[grant] -= 1
                 if not self._asking[grant]:
                     del self._asking[grant]
@@ -216,7 +220,8 @@ class Worker:
         is_vote = grant.reason == "vote"
         runner = None
         slot = Slot(
-            free=lambda: self._without_slot(grant),
+            free=lambda: self._without_slot(grant, is_save=False),
+            free_for_save=lambda: self._without_slot(grant, is_save=True),
             is_stopped=lambda: self._claims.is_stopped,
             inboxes=self._inboxes,
         )
@@ -226,8 +231,11 @@ class Worker:
                 await runner.vote(self._has_free_slot)
             elif (delay := await runner.serve()) is not None:
                 postpone(grant.own, delay)
-        except StepGivenUp:
-            postpone(grant.own, 0)  # this counts no failure, and puts the agent last in its queue
+        except StepGivenUp as end:
+            # Only a claim's first postponement can count a failure, and only with a delay.
+            postpone(grant.own, 0)
+            if end.delay:
+                postpone(grant.own, end.delay)
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:
                 return
