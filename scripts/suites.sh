@@ -191,6 +191,12 @@ job_interrupted-votes() { # the votes of the last release's clients on these nod
 	NODES=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k "$cells"
 }
 
+job_interrupted-deltas() { # saves with messages at nodes of 0.8.0, and that release's runners on these nodes (needs Node.js)
+	local release=4852edbd # the last release without deltas in save-all
+	NODES=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k 'test_cell and (run_delta or serve)'
+	CLIENTS=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k 'test_cell and (run or serve) and not run_delta'
+}
+
 job_stream-upgrade() { # streams from Python and TypeScript through a rolling upgrade from 0.4.0 (needs Node.js)
 	use_hawser
 	bash scripts/install-npm-packages.sh
