@@ -117,3 +117,26 @@ func TestResolveEffect_DuringAnUpgrade(t *testing.T) {
 		wantPayment(t, c, hawser.EffectRetry, 1)
 	})
 }
+
+// Claim: a repeated request does not undo a later correction of its resolution.
+func TestResolveEffect_RepeatedAfterACorrection(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, c.Client())
+		beginPayment(t, c)
+		err := resolvePayment(t, c, func(send func() error) error {
+			if err := send(); err != nil {
+				return err
+			}
+			correction := client.Resolution{State: hawser.EffectFailed, Reason: "the order was withdrawn"}
+			if _, err := c.Client().Agent("payer").ResolveEffect(t.Context(), "pay", correction); err != nil {
+				return err
+			}
+			return send()
+		})
+		if err != nil {
+			t.Error(err)
+		}
+		wantPayment(t, c, hawser.EffectFailed, 1)
+	})
+}

@@ -300,8 +300,8 @@ func (x *effectModel) resolve(t *testing.T, rng *rand.Rand, id hawser.AgentID, c
 	switch {
 	case a == nil || a.effects[q.ID] == nil:
 		want = hawser.ErrNotFound
-	case q.Attempt < a.effects[q.ID].attempts && q.Nonce == a.effects[q.ID].retriedBy:
-		counts["resolved again after the next begin"]++
+	case q.Attempt <= a.effects[q.ID].attempts && q.Nonce == a.effects[q.ID].retriedBy:
+		counts["resolved again after the next begin"] += min(int(a.effects[q.ID].attempts-q.Attempt), 1)
 	case q.Attempt != a.effects[q.ID].attempts:
 		want = hawser.ErrRefused
 		counts["resolved for another attempt"]++

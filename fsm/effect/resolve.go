@@ -90,8 +90,13 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	switch {
 	case e == nil:
 		return c.Refuse(unknownEffect("resolve effect", q.Agent, q.ID))
+	case q.wasExecuted(e):
+		res, err := f.effectResult(q.ID)
+		res.Repeated = true
+		return res, err
 	case q.Attempt != 0 && q.Attempt != e.attempts:
-		return q.answerOtherAttempt(f, e)
+		return c.Refuse(effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID,
+			"the resolution is for attempt %d, but the effect's current attempt is %d; check the outcome of that attempt", q.Attempt, e.attempts))
 	case e.state == hawser.EffectRetry && q.State == hawser.EffectRetry, e.state.Finished() && d.is(e) && q.State != hawser.EffectRetry:
 		res, err := f.effectResult(q.ID)
 		res.Repeated = true
@@ -122,17 +127,11 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	return f.effectResult(q.ID)
 }
 
-// answerOtherAttempt answers a resolution that does not concern the effect's current attempt, and
-// changes nothing. It refuses the resolution, unless an earlier request of the same call was executed.
-func (q *ResolveEffect) answerOtherAttempt(f *Effects, e *effectRecord) (table.Result, error) {
+// wasExecuted reports whether an earlier request of the same call has resolved the effect as retry. The
+// next attempt may have begun since, or another call may have corrected the resolution.
+func (q *ResolveEffect) wasExecuted(e *effectRecord) bool {
 	isSameCall := q.Nonce != (hawser.Nonce{}) && q.Nonce == e.retriedBy
-	if isSameCall && q.State == hawser.EffectRetry && q.Attempt < e.attempts {
-		res, err := f.effectResult(q.ID)
-		res.Repeated = true
-		return res, err
-	}
-	return f.c.Refuse(effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID,
-		"the resolution is for attempt %d, but the effect's current attempt is %d; check the outcome of that attempt", q.Attempt, e.attempts))
+	return isSameCall && q.State == hawser.EffectRetry && q.Attempt != 0 && q.Attempt <= e.attempts
 }
 
 // checkOwner refuses to resolve an open effect while the instance that began it owns the agent: it
