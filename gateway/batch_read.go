@@ -133,9 +133,10 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 func (p *parts) fetchWaiting(ctx context.Context, i int) (restoredPart, []byte) {
 	head, state, err := p.fetch(ctx, i)
 	for errors.Is(err, hawser.ErrOverloaded) && p.waitLeft > 0 {
-		p.dropBase() // otherwise several responses could wait for each other's memory
+		hadBase := p.last.State != nil // its memory may suffice, so no pause is needed
+		p.dropBase()                   // otherwise several responses could wait for each other's memory
 		began := time.Now()
-		if !async.Sleep(ctx, memoryRetryInterval) {
+		if !hadBase && !async.Sleep(ctx, memoryRetryInterval) {
 			break
 		}
 		head, state, err = p.fetch(ctx, i)

@@ -76,11 +76,13 @@ func TestStates_WaitForMemory(t *testing.T) {
 // Claim: a response without deltas releases its previous state before it waits for memory.
 func TestStates_WaitWithoutThePreviousState(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
+		const pairs = 40 // a pause before each state would use up the request's wait
 		node, _ := serveSmallNode(t)
-		got := node.call("POST", "/v1/states", `{"get":[{"agent":"a"},{"agent":"b"},{"agent":"b"}]}`).want(t, http.StatusOK, "")
+		ask := `{"get":[` + strings.Repeat(`{"agent":"a"},{"agent":"b"},`, pairs) + `{"agent":"b"}]}`
+		got := node.call("POST", "/v1/states", ask).want(t, http.StatusOK, "")
 		states := restored(t, got.body)
-		if len(states) != 3 {
-			t.Fatalf("got %d states, want 3", len(states))
+		if len(states) != 2*pairs+1 {
+			t.Fatalf("got %d states, want %d", len(states), 2*pairs+1)
 		}
 		for i, state := range states {
 			if len(state.body) != 256<<10 {
