@@ -21,10 +21,14 @@ const patient = 3_600_000; // a timeout that no test reaches
 /** Starts a node that answers the agent `small` at once, and holds the responses for all other agents. */
 async function startNode(t: TestContext) {
   const held: ServerResponse[] = [];
+  const progress = { idle: undefined as number | undefined, queries: 0 };
   const server = createServer((request, response) => {
     response.setHeader("Content-Type", "application/json");
     request.resume().once("end", () => {
-      if (/\/(small|renew|progress)\b/.test(request.url ?? "")) response.end("{}");
+      if (request.url?.startsWith("/v1/progress/")) {
+        progress.queries++;
+        response.end(JSON.stringify({ still_ms: progress.idle }));
+      } else if (/\/(small|renew)\b/.test(request.url ?? "")) response.end("{}");
       else held.push(response);
     });
   });
@@ -35,7 +39,7 @@ async function startNode(t: TestContext) {
     server.close().closeAllConnections();
   });
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { url, held, signal: () => AbortSignal.any([stop.signal]) };
+  return { url, held, progress, signal: () => AbortSignal.any([stop.signal]) };
 }
 
 function times<T>(count: number, start: (index: number) => T): T[] {
@@ -96,6 +100,23 @@ test("large uploads take turns, and delay neither small calls nor a large renewa
   }
   await Promise.all(saves);
 });
+
+for (const size of [32 << 10, 256 << 10]) {
+  test(`an upload of ${size} bytes keeps its place only while the node receives it`, async (t) => {
+    const { url, held, progress } = await startNode(t);
+    const db = new Hawser({ url, timeout: patient });
+    const count = (2 << 20) / size;
+    progress.idle = 0;
+    const saves = times(count + 1, (i) => db.call("PUT", `state/a${i}`, { body: new Uint8Array(size), write: true }));
+    await until(() => held.length >= count && progress.queries >= count);
+    await callSmall(db);
+    assert.equal(held.length, count);
+    progress.idle = 5000;
+    await until(() => held.length > count);
+    for (const response of held) response.end("{}");
+    await Promise.all(saves);
+  });
+}
 
 test("the wait for a place does not count toward the timeout, and a signal ends it", async (t) => {
   const { url, held } = await startNode(t);

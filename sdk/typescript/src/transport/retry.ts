@@ -218,10 +218,13 @@ export class CallProgress {
     const call = this.#call;
     const { credentials } = this.#nodes;
     if (this.#isUnknown) headers["Hawser-Attempt"] = String(this.#attempts.unknown + 1);
-    if (this.#carries) {
+    const isLargeUpload = this.#transfer.needsPlace && call.body !== undefined && !this.#restores;
+    if (this.#carries || isLargeUpload) {
       const id = random(16);
       headers["Progress-Id"] = id;
-      idleTimeout.ask = (signal) => fetchIdleTime(url, id, headers.Authorization, credentials, signal);
+      const queryIdle = (signal: AbortSignal) => fetchIdleTime(url, id, headers.Authorization, credentials, signal);
+      if (this.#carries) idleTimeout.ask = queryIdle;
+      if (isLargeUpload) this.#transfer.watchUpload(queryIdle);
     }
     const mayDefer = this.#restores && call.timeout === undefined;
     const onDownload = mayDefer ? this.#transfer.watchDownload(idleTimeout.abort) : undefined;

@@ -11,6 +11,8 @@ const maxInFlight = 2 << 20; // bytes of large transfers at once; they take 0.8 
 const maxWeight = maxInFlight / 8; // max bytes that count for one transfer, so that a few very large states block nothing
 /** The ms for which a download of unknown size may run without a place. On a fast link, most have ended by then. */
 const maxUnplaced = 500;
+const maxIdle = 1000; // ms for which an upload may be idle at the node, and keep its place
+const minQueryInterval = 250; // ms between two queries for that time
 
 /** Returns the bytes that a call is known to transfer, or 0 if the call is too small or too urgent to wait for a place. */
 export function largeSize(method: string, call: Call): number {
@@ -49,6 +51,8 @@ export class Transfer {
   #leave: (() => void) | undefined;
   /** The number of attempts that have ended. */
   #ended = 0;
+  #idleTimer: ReturnType<typeof setTimeout> | undefined;
+  #idleQuery: AbortController | undefined;
 
   constructor(transfers: Transfers, size: number) {
     this.#transfers = transfers;
@@ -83,9 +87,30 @@ export class Transfer {
     };
   }
 
+  /**
+   * Frees the attempt's place once the node no longer receives its upload, as during a wait for a full inbox, whose
+   * recipient may need the place. The client cannot see that itself, because sent bytes may still be in network
+   * buffers. So `queryIdle` asks the node for how many ms the request has been idle.
+   */
+  watchUpload(queryIdle: (signal: AbortSignal) => Promise<number | undefined>): void {
+    const attempt = this.#ended;
+    const check = async () => {
+      this.#idleQuery = new AbortController();
+      const idle = (await queryIdle(this.#idleQuery.signal)) ?? 0;
+      if (attempt !== this.#ended) return;
+      this.#idleQuery = undefined;
+      if (idle >= maxIdle) this.#leave?.();
+      else this.#idleTimer = setTimeout(check, Math.max(maxIdle - idle, minQueryInterval));
+    };
+    this.#idleTimer = setTimeout(check, maxIdle);
+  }
+
   /** Ends an attempt, and frees its place. `outcome` is undefined after any other end, such as a broken connection. */
   leave(outcome?: "response" | "timeout"): void {
     this.#ended++;
+    clearTimeout(this.#idleTimer);
+    this.#idleQuery?.abort();
+    this.#idleQuery = undefined;
     if (!this.#leave) return;
     if (outcome === "response") this.#transfers.recordResponse();
     if (outcome === "timeout") this.#transfers.recordTimeout(this.#weight);
