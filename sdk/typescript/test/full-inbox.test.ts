@@ -10,11 +10,13 @@ import { FullInboxes, InboxStillFull, inboxTiming } from "../src/agents/full-inb
 import { HawserError, type ServeStep } from "../src/index.js";
 import type { Owned } from "../src/store/agent.js";
 import { type Server, startServer } from "../src/testing.js";
+import type { Slot } from "../src/workers/due.js";
 import { longTtl, useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
 
 const maxInbox = 10_000;
 const maxWaiting = 500;
+const unlimited = () => Number.POSITIVE_INFINITY;
 
 let hawser: Server;
 before(async () => {
@@ -34,10 +36,10 @@ async function sendAll(names: string[]): Promise<void> {
   }
 }
 
-function serve(t: TestContext, prefix: string, concurrency: number, step: ServeStep<string[]>) {
+function serve(t: TestContext, prefix: string, concurrency: number, step: ServeStep<string[]>, grace = 2000) {
   const [controller, logged] = [new AbortController(), [] as string[]];
   const options = { start: [], concurrency, ttl: longTtl, signal: controller.signal, log: (line: string) => logged.push(line) };
-  const served = hawser.serve(prefix, step, options);
+  const served = hawser.serve(prefix, step, { ...options, grace });
   const stop = () => {
     controller.abort();
     return served;
@@ -66,6 +68,23 @@ test("a waiting save frees its slot, keeps its result, and ends with the worker"
   assert.equal((await unread()).length, 1);
   assert.equal(logged.length, 1);
   assert.match(logged.join(), /the inbox of sink is full/);
+});
+
+test("a waiting save continues during the grace period", async (t) => {
+  await sendAll(Array(maxInbox).fill("late"));
+  await sendAll(["team/a"]);
+  const step: ServeStep<string[]> = async (turn) => {
+    await turn.receive();
+    turn.send("late", "result");
+  };
+  const { logged, stop } = serve(t, "team", 1, step, 60_000);
+  await until(() => logged.length === 1);
+  const stopped = stop();
+  const late = hawser.agent("late");
+  await late.load();
+  await late.save(null, { consume: [await late.receive()] });
+  await stopped;
+  assert.deepEqual(await hawser.agent("team/a").inbox(0, 0), []);
 });
 
 test("more senders than may wait do not block their hub, and repeat no effect", async (t) => {
@@ -108,7 +127,7 @@ function saveWithoutPlace(recipient: string, firstCode: string): Promise<void> {
     const code = codes.shift();
     if (code) throw new HawserError({ code, retry: "backoff", reason_code: "inbox_full" });
   };
-  return new FullInboxes("crew", undefined, () => {}).save({ own, slot, recipients: [recipient], attempt });
+  return new FullInboxes("crew", unlimited, () => {}).save({ own, slot, recipients: [recipient], attempt });
 }
 
 test("a save without a place gives up only for a served recipient, and only if it was not executed", async () => {
@@ -130,7 +149,7 @@ test("saves that wait for one inbox share their retries, and all follow when it 
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const own = { name: "crew/a", check: () => {} } as Owned;
   const slot = { beginSaveWait: () => () => {}, beginWait: () => () => {}, hasFreeSlot: () => true };
-  const inboxes = new FullInboxes("crew", undefined, () => {});
+  const inboxes = new FullInboxes("crew", unlimited, () => {});
   let isFull = true;
   let [refused, saved] = [0, 0];
   const attempt = async () => {
@@ -159,4 +178,33 @@ test("saves that wait for one inbox share their retries, and all follow when it 
 
 test("a save does not wait for the agent's own inbox", async () => {
   await assert.rejects(saveWithoutPlace("crew/a", "overloaded"), { reasonCode: "inbox_full" });
+});
+
+/** Starts a save of crew/a that is always refused. `settle` lets virtual time pass, and returns the save's error, if any. */
+function startRefused(t: TestContext, recipients: string[], code: string, beginSaveWait: Slot["beginSaveWait"], timeLeft = unlimited) {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  let time = 0;
+  t.mock.method(performance, "now", () => time);
+  const own = { name: "crew/a", check: () => {} } as Owned;
+  const attempt = () => Promise.reject(new HawserError({ code, retry: "backoff", reason_code: "inbox_full" }));
+  let failure: unknown;
+  new FullInboxes("crew", timeLeft, () => {}).save({ own, slot: { beginSaveWait } as Slot, recipients, attempt }).catch((error) => {
+    failure = error;
+  });
+  return async function settle(ms: number): Promise<unknown> {
+    for (const end = time + ms; time < end; time += 500) {
+      await setImmediate();
+      t.mock.timers.tick(500);
+    }
+    await setImmediate();
+    return failure;
+  };
+}
+
+const somePlace = () => () => {};
+
+test("a waiting save gives up shortly before the grace period ends", async (t) => {
+  const settle = startRefused(t, ["sink"], "overloaded", somePlace, () => 30_000 - performance.now());
+  assert.equal(await settle(28_000), undefined);
+  assert.ok((await settle(1500)) instanceof InboxStillFull);
 });

@@ -16,6 +16,7 @@ export const inboxTiming = {
 };
 const placeInterval = 100; // ms between two checks for a place among the waiting handlers
 const stopInterval = 500; // ms between two checks for a stop, once the save has such a place
+const stopMargin = 1000; // ms before the end of the grace period at which a save gives up, so that its claim is released
 const growthInterval = 4; // successful retries after which one more may be in flight
 const maxPostponement = 60; // seconds
 const maxLogged = 1000; // recipients; further ones are not logged
@@ -54,29 +55,30 @@ interface Refusal {
 /** Retries the saves of one call of `serve` that meet a full inbox. */
 export class FullInboxes {
   readonly #prefix: string;
-  readonly #stop: AbortSignal | undefined;
+  readonly #timeLeft: () => number;
   readonly #log: (message: string) => void;
   /** The queues of waiting saves, by recipient. */
   readonly #queues = new Map<string, RetryQueue>();
   readonly #logged = new Set<string>();
 
-  constructor(prefix: string, stop: AbortSignal | undefined, log: (message: string) => void) {
+  /** `timeLeft` returns the ms until the worker abandons its handlers, which is infinite before a stop. */
+  constructor(prefix: string, timeLeft: () => number, log: (message: string) => void) {
     this.#prefix = prefix;
-    this.#stop = stop;
+    this.#timeLeft = timeLeft;
     this.#log = log;
   }
 
   /**
    * Saves, and waits without a slot while an inbox is full. If too many handlers wait, the save keeps its slot. It
    * then throws `InboxStillFull` after a while if this worker serves the recipient, which needs a slot to drain
-   * its inbox. It also throws that error if the worker stops.
+   * its inbox. It also throws that error shortly before the grace period of a stop ends.
    */
   async save(save: ServedSave): Promise<void> {
     // A save does not overtake those that wait, so it spares the nodes a request that they would probably refuse.
     const full = save.recipients.find((name) => name !== save.own.name && this.#queues.has(name));
     let refusal = full === undefined ? await tryOnce(save) : refusalBy([full], false);
     if (!refusal) return;
-    const wait = new Wait(save, this.#prefix, this.#stop);
+    const wait = new Wait(save, this.#prefix, this.#timeLeft);
     try {
       while (refusal) refusal = await this.#retry(save, wait, refusal);
     } finally {
@@ -201,7 +203,7 @@ class RetryQueue {
 class Wait {
   readonly #save: ServedSave;
   readonly #prefix: string;
-  readonly #stop: AbortSignal | undefined;
+  readonly #timeLeft: () => number;
   readonly #blockingEnd = performance.now() + inboxTiming.minBlocking * (1 + 2 * Math.random());
   /** Whether an attempt may have been executed. */
   #isUnknown = false;
@@ -210,10 +212,10 @@ class Wait {
   /** Ends the current sleep. */
   #wake = () => {};
 
-  constructor(save: ServedSave, prefix: string, stop: AbortSignal | undefined) {
+  constructor(save: ServedSave, prefix: string, timeLeft: () => number) {
     this.#save = save;
     this.#prefix = prefix;
-    this.#stop = stop;
+    this.#timeLeft = timeLeft;
   }
 
   /** Waits for the save's next turn in a queue, or throws if there should be none. */
@@ -232,7 +234,7 @@ class Wait {
         this.#save.own.check();
         const hasPlace = this.#takePlace();
         const isBlocking = !hasPlace && performance.now() >= giveUpAt;
-        if (this.#stop?.aborted) throw new InboxStillFull(recipient, 0);
+        if (this.#timeLeft() <= stopMargin) throw new InboxStillFull(recipient, 0);
         if (isBlocking) throw new InboxStillFull(recipient, queue.postponement());
         await this.#sleep(hasPlace ? stopInterval : placeInterval);
       }

@@ -109,18 +109,18 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   // Disable failover, because no standby process waits for a served agent. Only stepLimit ends a
   // step that hangs.
   const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
-  const inboxes = new FullInboxes(prefix, signal, log);
+  let graceEnd: number | undefined; // the loops for steps and for votes share one deadline
+  const graceLeft = () => {
+    graceEnd ??= performance.now() + grace;
+    return Math.max(graceEnd - performance.now(), 0);
+  };
+  const inboxes = new FullInboxes(prefix, () => (signal?.aborted ? graceLeft() : Number.POSITIVE_INFINITY), log);
   const handle: DueOptions["handle"] = (grant, slot) => {
     logged = "";
     return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, slot, inboxes).serve();
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
-  let graceEnd: number | undefined; // the loops for steps and for votes share one deadline
-  const graceLeft = () => {
-    graceEnd ??= performance.now() + grace;
-    return Math.max(graceEnd - performance.now(), 0);
-  };
   const claim = options.prepare ? claimStepsAndVotes : claimDue;
   await idle.running(() => claim(db, { prefix, ttl, concurrency, signal, graceLeft, onError, onDeclined, handle }));
 }
