@@ -10,6 +10,8 @@ import { FullInboxes, InboxStillFull, inboxTiming } from "../src/agents/full-inb
 import { HawserError, type ServeStep } from "../src/index.js";
 import type { Owned } from "../src/store/agent.js";
 import { type Server, startServer } from "../src/testing.js";
+import type { Credentials } from "../src/transport/credentials.js";
+import { Nodes } from "../src/transport/nodes.js";
 import type { Slot } from "../src/workers/due.js";
 import { longTtl, useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
@@ -207,4 +209,28 @@ test("a waiting save gives up shortly before the grace period ends", async (t) =
   const settle = startRefused(t, ["sink"], "overloaded", somePlace, () => 30_000 - performance.now());
   assert.equal(await settle(28_000), undefined);
   assert.ok((await settle(1500)) instanceof InboxStillFull);
+});
+
+const noPlace = () => undefined;
+
+for (const [title, recipients, code, place, fails] of [
+  ["a save that keeps its slot fails after two minutes", ["sink"], "overloaded", noPlace, true],
+  ["a save that may wait for its own inbox fails after two minutes", ["crew/a", "sink"], "overloaded", somePlace, true],
+  ["a save that has freed its slot waits for longer", ["sink"], "overloaded", somePlace, false],
+  ["a save that may have been executed waits for longer", ["sink"], "outcome_unknown", noPlace, false],
+] as const) {
+  test(title, async (t) => {
+    const settle = startRefused(t, [...recipients], code, place);
+    assert.equal(await settle(119_000), undefined);
+    const failure = await settle(2000);
+    if (!fails) return assert.equal(failure, undefined);
+    assert.ok(failure instanceof HawserError);
+    assert.match(failure.message, /sink is still full/);
+  });
+}
+
+test("a refusal names its recipient also after an attempt with an unknown outcome", () => {
+  const refusal = new HawserError({ code: "overloaded", retry: "backoff", reason_code: "inbox_full", agent: "sink" });
+  const nodes = new Nodes(hawser.url, {} as Credentials);
+  assert.equal(nodes.giveUp(refusal, true, true).agent, "sink");
 });

@@ -18,6 +18,7 @@ const placeInterval = 100; // ms between two checks for a place among the waitin
 const stopInterval = 500; // ms between two checks for a stop, once the save has such a place
 const stopMargin = 1000; // ms before the end of the grace period at which a save gives up, so that its claim is released
 const growthInterval = 4; // successful retries after which one more may be in flight
+const maxFutileWait = 120_000; // ms after which a save fails if it still has its slot, or may be waiting for its own inbox
 const maxPostponement = 60; // seconds
 const maxLogged = 1000; // recipients; further ones are not logged
 
@@ -71,7 +72,8 @@ export class FullInboxes {
   /**
    * Saves, and waits without a slot while an inbox is full. If too many handlers wait, the save keeps its slot. It
    * then throws `InboxStillFull` after a while if this worker serves the recipient, which needs a slot to drain
-   * its inbox. It also throws that error shortly before the grace period of a stop ends.
+   * its inbox. It also throws that error shortly before the grace period of a stop ends. A save that still
+   * has its slot after `maxFutileWait` fails.
    */
   async save(save: ServedSave): Promise<void> {
     // A save does not overtake those that wait, so it spares the nodes a request that they would probably refuse.
@@ -125,7 +127,7 @@ async function tryOnce({ own, attempt, recipients }: ServedSave): Promise<Refusa
   } catch (error) {
     if (!(error instanceof HawserError) || error.reasonCode !== "inbox_full") throw error;
     const agents = error.agent ? [error.agent] : [...new Set(recipients)];
-    if (agents.includes(own.name)) throw error; // only the agent's next step could drain this inbox
+    if (agents.every((name) => name === own.name)) throw error; // only the agent's next step could drain this inbox
     return refusalBy(agents, error.code === "outcome_unknown");
   }
 }
@@ -204,6 +206,7 @@ class Wait {
   readonly #save: ServedSave;
   readonly #prefix: string;
   readonly #timeLeft: () => number;
+  readonly #futileAt = performance.now() + maxFutileWait;
   readonly #blockingEnd = performance.now() + inboxTiming.minBlocking * (1 + 2 * Math.random());
   /** Whether an attempt may have been executed. */
   #isUnknown = false;
@@ -219,10 +222,8 @@ class Wait {
   }
 
   /** Waits for the save's next turn in a queue, or throws if there should be none. */
-  async pause(queue: RetryQueue, { isUnknown, agents, recipient }: Refusal): Promise<void> {
-    this.#isUnknown ||= isUnknown;
-    const isServed = agents.some((name) => `${name.normalize()}/`.startsWith(`${this.#prefix}/`));
-    const giveUpAt = isServed && !this.#isUnknown ? this.#blockingEnd : Number.POSITIVE_INFINITY;
+  async pause(queue: RetryQueue, refusal: Refusal): Promise<void> {
+    this.#isUnknown ||= refusal.isUnknown;
     let hasTurn = false;
     const beginTurn = () => {
       hasTurn = true;
@@ -232,15 +233,32 @@ class Wait {
     try {
       while (!hasTurn) {
         this.#save.own.check();
+        const isOverdue = performance.now() >= this.#blockingEnd && this.#isServed(refusal);
         const hasPlace = this.#takePlace();
-        const isBlocking = !hasPlace && performance.now() >= giveUpAt;
-        if (this.#timeLeft() <= stopMargin) throw new InboxStillFull(recipient, 0);
-        if (isBlocking) throw new InboxStillFull(recipient, queue.postponement());
+        if (this.#timeLeft() <= stopMargin) throw new InboxStillFull(refusal.recipient, 0);
+        if (isOverdue && !hasPlace && !this.#isUnknown) throw new InboxStillFull(refusal.recipient, queue.postponement());
+        this.#checkFutile(refusal, hasPlace);
         await this.#sleep(hasPlace ? stopInterval : placeInterval);
       }
     } finally {
       queue.remove(beginTurn);
     }
+  }
+
+  /** Reports whether the recipient may be another agent that this worker serves. */
+  #isServed({ agents }: Refusal): boolean {
+    return agents.some((name) => name !== this.#save.own.name && `${name.normalize()}/`.startsWith(`${this.#prefix}/`));
+  }
+
+  /** Fails the step if the save has kept its slot for too long, or may have waited that long for its own inbox. */
+  #checkFutile({ agents, recipient }: Refusal, hasPlace: boolean): void {
+    if (performance.now() < this.#futileAt) return;
+    const blocksSlot = !hasPlace && !this.#isUnknown;
+    if (!blocksSlot && !agents.includes(this.#save.own.name)) return;
+    const detail = `the inbox of ${recipient} is still full after ${maxFutileWait / 1000} s; check that its messages are consumed`;
+    const problem = { detail, reason_code: "inbox_full" };
+    if (this.#isUnknown) throw new HawserError({ ...problem, code: "outcome_unknown", retry: "same-id" });
+    throw new HawserError({ ...problem, code: "overloaded", retry: "backoff" });
   }
 
   /** Frees the slot if another handler may wait, and reports whether the slot is free. */

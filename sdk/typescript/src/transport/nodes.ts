@@ -134,10 +134,11 @@ export class Nodes {
   /** Returns the error of a call that ends after `error`. `unknown` is true if an attempt may have been executed. */
   giveUp(error: HawserError, unknown: boolean, reached: boolean): HawserError {
     const diagnosis = this.#diagnose(error.cause);
+    const reason = { reason_code: error.reasonCode, ...(error.agent && { agent: error.agent }) };
     if (unknown) {
       const detail = `${error.detail}${diagnosis ? `: ${diagnosis}` : ""}; an earlier attempt may have been executed`;
       return new HawserError(
-        { code: "outcome_unknown", retry: "same-id", detail, reason_code: error.reasonCode },
+        { code: "outcome_unknown", retry: "same-id", detail, ...reason },
         { cause: error.cause },
       );
     }
@@ -148,7 +149,7 @@ export class Nodes {
         `or start a cluster with \`hawser dev\`; tried ${this.urls.join(", ")}`;
     const detail = `${error.detail}: ${diagnosis ?? advice}`;
     return new HawserError(
-      { code: "unavailable", retry: "backoff", detail, reason_code: error.reasonCode },
+      { code: "unavailable", retry: "backoff", detail, ...reason },
       { cause: error.cause },
     );
   }
