@@ -12,7 +12,7 @@ import type { Owned } from "../src/store/agent.js";
 import { type Server, startServer } from "../src/testing.js";
 import type { Credentials } from "../src/transport/credentials.js";
 import { Nodes } from "../src/transport/nodes.js";
-import type { Slot } from "../src/workers/due.js";
+import { claimDue, type Slot } from "../src/workers/due.js";
 import { longTtl, useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
 
@@ -233,4 +233,40 @@ test("a refusal names its recipient also after an attempt with an unknown outcom
   const refusal = new HawserError({ code: "overloaded", retry: "backoff", reason_code: "inbox_full", agent: "sink" });
   const nodes = new Nodes(hawser.url, {} as Credentials);
   assert.equal(nodes.giveUp(refusal, true, true).agent, "sink");
+});
+
+for (const [recipient, code, expected] of [
+  ["crew/hub", "outcome_unknown", true],
+  ["crew/hub", "overloaded", false],
+  ["sink", "outcome_unknown", false],
+] as const) {
+  test(`an overdue save to ${recipient} after ${code} asks for ${expected ? "an" : "no"} extra place`, async (t) => {
+    const beginSaveWait = t.mock.fn((_mayExceed: boolean) => undefined);
+    await startRefused(t, [recipient], code, beginSaveWait)(5000);
+    assert.equal(beginSaveWait.mock.calls.at(-1)?.arguments[0], expected);
+  });
+}
+
+test("a worker gives one extra place every ten seconds", async (t) => {
+  await sendAll(["extra/a"]);
+  const stop = new AbortController();
+  const granted: boolean[] = [];
+  const handle = async (_: unknown, slot: Slot) => {
+    const start = Math.ceil(performance.now());
+    let passed = 0;
+    const clock = t.mock.method(performance, "now", () => start + passed);
+    const tryAt = (ms: number, mayExceed: boolean) => {
+      passed = ms;
+      const end = slot.beginSaveWait(mayExceed);
+      end?.();
+      return end !== undefined;
+    };
+    granted.push(tryAt(0, false), tryAt(0, true), tryAt(9999, true), tryAt(10_000, true));
+    clock.mock.restore();
+    stop.abort();
+    return undefined;
+  };
+  const options = { prefix: "extra", ttl: longTtl, concurrency: 1, maxWaiting: 0, signal: stop.signal };
+  await claimDue(hawser, { ...options, onError: assert.ifError, onDeclined: assert.ifError, handle });
+  assert.deepEqual(granted, [false, true, false, true]);
 });

@@ -234,7 +234,7 @@ class Wait {
       while (!hasTurn) {
         this.#save.own.check();
         const isOverdue = performance.now() >= this.#blockingEnd && this.#isServed(refusal);
-        const hasPlace = this.#takePlace();
+        const hasPlace = this.#takePlace(isOverdue && this.#isUnknown);
         if (this.#timeLeft() <= stopMargin) throw new InboxStillFull(refusal.recipient, 0);
         if (isOverdue && !hasPlace && !this.#isUnknown) throw new InboxStillFull(refusal.recipient, queue.postponement());
         this.#checkFutile(refusal, hasPlace);
@@ -262,8 +262,8 @@ class Wait {
   }
 
   /** Frees the slot if another handler may wait, and reports whether the slot is free. */
-  #takePlace(): boolean {
-    this.#leave ??= this.#save.slot.beginSaveWait();
+  #takePlace(mayExceed: boolean): boolean {
+    this.#leave ??= this.#save.slot.beginSaveWait(mayExceed);
     return this.#leave !== undefined;
   }
 

@@ -18,6 +18,11 @@ const maxClaims = 64; // agents per call
 const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
 const maxDelay = 366 * 86_400_000;
 const maxAsking = 500; // handlers that may wait for answers or inboxes without a slot, unless the concurrency is higher
+/**
+ * The min ms between two places beyond that number. They go to saves that cannot be postponed, and would
+ * otherwise keep all slots from their own recipient.
+ */
+const extraPlaceInterval = 10_000;
 const pause = 1000; // ms before a failed call is repeated
 const maxQuarantineDelay = 60_000; // max ms until a quarantined agent is checked again
 
@@ -69,8 +74,11 @@ interface WireClaim extends Pick<Grant, "version" | "reason" | "failures"> {
 export interface Slot {
   /** Frees the slot during a wait for another agent, until the result is called. It throws if too many wait. */
   beginWait(): () => void;
-  /** Like `beginWait` for a save that waits for an inbox, but returns `undefined` if too many handlers wait. */
-  beginSaveWait(): (() => void) | undefined;
+  /**
+   * Like `beginWait` for a save that waits for an inbox, but returns `undefined` if too many handlers wait.
+   * With `mayExceed`, the save can get an extra place; see `extraPlaceInterval`.
+   */
+  beginSaveWait(mayExceed: boolean): (() => void) | undefined;
   /** Reports whether the worker would claim another agent. */
   hasFreeSlot(): boolean;
 }
@@ -110,12 +118,16 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
   const hasFreeSlot = () => freeSlots() > 0 && !signal?.aborted;
   const limit = options.maxWaiting ?? Math.max(maxAsking, concurrency);
   let waitingSaves = 0; // they take no place from questions, because a question without one fails
-  // After the wait, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
+  let exceededAt = Number.NEGATIVE_INFINITY; // when a save last got an extra place
   const beginWait = (hold: Hold) => {
     if (!asking.has(hold) && asking.size - waitingSaves >= limit) {
       const detail = `${limit} steps of this worker already wait for answers; a retry of the step gets its answer`;
       throw new HawserError({ code: "unavailable", retry: "backoff", detail });
     }
+    return leaveSlot(hold);
+  };
+  // After the wait, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
+  const leaveSlot = (hold: Hold) => {
     const count = (change: number) => {
       const open = (asking.get(hold) ?? 0) + change;
       if (open > 0 && running.has(hold)) asking.set(hold, open);
@@ -125,9 +137,12 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
     onFree();
     return () => count(-1);
   };
-  const beginSaveWait = (hold: Hold) => {
-    if (!asking.has(hold) && asking.size >= limit) return undefined;
-    const endWait = beginWait(hold);
+  const beginSaveWait = (hold: Hold, mayExceed: boolean) => {
+    if (!asking.has(hold) && asking.size >= limit) {
+      if (!mayExceed || performance.now() - exceededAt < extraPlaceInterval) return undefined;
+      exceededAt = performance.now();
+    }
+    const endWait = leaveSlot(hold);
     waitingSaves++;
     return () => {
       waitingSaves--;
@@ -144,7 +159,11 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
           await (signal ? unlessAborted(free, signal) : free);
         }
         for (const grant of await claimOnce(db, options, Math.ceil(freeSlots()))) {
-          const slot = { beginWait: () => beginWait(grant.hold), beginSaveWait: () => beginSaveWait(grant.hold), hasFreeSlot };
+          const slot: Slot = {
+            beginWait: () => beginWait(grant.hold),
+            beginSaveWait: (mayExceed) => beginSaveWait(grant.hold, mayExceed),
+            hasFreeSlot,
+          };
           const work = () => options.handle(grant, slot);
           const handled = handle(db, options, grant, work).finally(() => {
             asking.delete(grant.hold);
