@@ -183,16 +183,24 @@ test("a save does not wait for the agent's own inbox", async () => {
 });
 
 /** Starts a save of crew/a that is always refused. `settle` lets virtual time pass, and returns the save's error, if any. */
-function startRefused(t: TestContext, recipients: string[], code: string, beginSaveWait: Slot["beginSaveWait"], timeLeft = unlimited) {
+function startRefused(
+  t: TestContext,
+  recipients: string[],
+  code: string,
+  beginSaveWait: Slot["beginSaveWait"],
+  timeLeft = unlimited,
+) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   let time = 0;
   t.mock.method(performance, "now", () => time);
   const own = { name: "crew/a", check: () => {} } as Owned;
   const attempt = () => Promise.reject(new HawserError({ code, retry: "backoff", reason_code: "inbox_full" }));
   let failure: unknown;
-  new FullInboxes("crew", timeLeft, () => {}).save({ own, slot: { beginSaveWait } as Slot, recipients, attempt }).catch((error) => {
-    failure = error;
-  });
+  new FullInboxes("crew", timeLeft, () => {})
+    .save({ own, slot: { beginSaveWait } as Slot, recipients, attempt })
+    .catch((error) => {
+      failure = error;
+    });
   return async function settle(ms: number): Promise<unknown> {
     for (const end = time + ms; time < end; time += 500) {
       await setImmediate();

@@ -137,10 +137,7 @@ export class Nodes {
     const reason = { reason_code: error.reasonCode, ...(error.agent && { agent: error.agent }) };
     if (unknown) {
       const detail = `${error.detail}${diagnosis ? `: ${diagnosis}` : ""}; an earlier attempt may have been executed`;
-      return new HawserError(
-        { code: "outcome_unknown", retry: "same-id", detail, ...reason },
-        { cause: error.cause },
-      );
+      return new HawserError({ code: "outcome_unknown", retry: "same-id", detail, ...reason }, { cause: error.cause });
     }
     if (reached && error.code !== "outcome_unknown") return error;
     const advice = this.folder
@@ -148,10 +145,7 @@ export class Nodes {
       : "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as file:agents.hawser, " +
         `or start a cluster with \`hawser dev\`; tried ${this.urls.join(", ")}`;
     const detail = `${error.detail}: ${diagnosis ?? advice}`;
-    return new HawserError(
-      { code: "unavailable", retry: "backoff", detail, ...reason },
-      { cause: error.cause },
-    );
+    return new HawserError({ code: "unavailable", retry: "backoff", detail, ...reason }, { cause: error.cause });
   }
 }
 
