@@ -72,6 +72,13 @@ def last_payloads(agent):
     return [message.json() for message in agent._inbox(CAPACITY, 0)]
 
 
+@pytest.fixture
+def give_up_at_stop(monkeypatch):
+    """Give up the waiting saves at a stop, and leave the whole grace period for the releases."""
+    stop = full_inbox.FullInboxes.stop
+    monkeypatch.setattr(full_inbox.FullInboxes, "stop", lambda inboxes, _: stop(inboxes, 0))
+
+
 def count_waits(monkeypatch):
     waits, join = collections.Counter(), full_inbox.FullInboxes.join
 
@@ -162,6 +169,7 @@ def test_beyond_the_allowance_a_save_yields_to_a_served_recipient(
     assert len(caplog.messages) == 1
 
 
+@pytest.mark.usefixtures("give_up_at_stop")
 def test_a_step_is_postponed_for_as_long_as_the_inbox_has_been_full(hawser, agent, monkeypatch):
     monkeypatch.setattr(worker, "MAX_ASKING", 1)
     monkeypatch.setattr(full_inbox, "SLOT_TIME", 0.01)
@@ -179,6 +187,7 @@ def test_a_step_is_postponed_for_as_long_as_the_inbox_has_been_full(hawser, agen
     assert {of_claim[0] for of_claim in delays.values()} == {0}  # no failure is counted
 
 
+@pytest.mark.usefixtures("give_up_at_stop")
 def test_waiting_saves_take_no_place_from_a_question(hawser, agent, monkeypatch, caplog):
     monkeypatch.setattr(worker, "MAX_ASKING", SENDERS)
     waits = count_waits(monkeypatch)
@@ -225,6 +234,43 @@ def test_the_saves_for_one_inbox_share_one_backoff(hawser, agent, monkeypatch):
     assert set(waits.values()) == {1}
 
 
+def test_waiting_saves_continue_during_the_grace_period(hawser, agent, monkeypatch):
+    waits = count_waits(monkeypatch)
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+    with serving(hawser, agent.name, crew.step, grace=10 * TTL) as stop:
+        until(lambda: len(waits) == SENDERS)
+        stop.set()
+        before = waits.total()
+        until(lambda: waits.total() >= before + 2)
+        drain(hub, 2 * SENDERS)
+        until(crew.is_done)
+    crew.check(last_payloads(hub))
+
+
+@pytest.mark.usefixtures("give_up_at_stop")
+def test_every_save_gets_an_attempt_before_the_grace_period_ends(hawser, agent, monkeypatch):
+    monkeypatch.setattr(full_inbox, "with_jitter", lambda *_, **__: 10 * TTL)
+    waits = count_waits(monkeypatch)
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+    with serving(hawser, agent.name, crew.step, concurrency=1, grace=10 * TTL):
+        until(lambda: len(waits) == SENDERS)
+        drain(hub, 2 * SENDERS)
+    assert len(last_payloads(hub)) == 2 * (SENDERS - 1)  # only the first save was refused
+
+
+@pytest.mark.parametrize(("grace", "delay"), [(30, 29), (1, 0.5), (0, 0)])
+def test_saves_are_given_up_shortly_before_the_grace_period_ends(monkeypatch, grace, delay):
+    monkeypatch.setattr(full_inbox, "now", lambda: 100)
+    inboxes = full_inbox.FullInboxes("crew")
+    inboxes.stop(grace)
+    assert inboxes.stop_at == 100 + delay
+
+
+@pytest.mark.usefixtures("give_up_at_stop")
 def test_a_stop_ends_the_wait_without_a_failure(hawser, agent, monkeypatch, caplog):
     waits = count_waits(monkeypatch)
     fill(hawser, agent.name + "-hub")
@@ -236,7 +282,7 @@ def test_a_stop_ends_the_wait_without_a_failure(hawser, agent, monkeypatch, capl
 
 
 def test_a_save_with_an_unknown_outcome_is_not_given_up(hawser, agent, monkeypatch):
-    monkeypatch.setattr(full_inbox.InboxWait, "_free_slot", lambda _: None)
+    monkeypatch.setattr(full_inbox.InboxWait, "_free_slot", lambda *_, **__: None)
     monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
     hub, steps, saved = hawser.agent(agent.name + "/hub"), [], threading.Event()
     full = {"code": "overloaded", "retry": "backoff", "reason_code": "inbox_full"}
@@ -259,6 +305,65 @@ def test_a_save_with_an_unknown_outcome_is_not_given_up(hawser, agent, monkeypat
         assert saved.wait(TTL)
     assert steps == ["go"]
     assert len(hub._inbox(0, 0)) == 1
+
+
+def test_a_save_with_an_unknown_outcome_gets_an_extra_place(hawser, agent, monkeypatch):
+    monkeypatch.setattr(worker, "MAX_ASKING", 1)
+    monkeypatch.setattr(worker, "EXTRA_PLACE_INTERVAL", HOUR.total_seconds())
+    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
+    waits, pause = count_waits(monkeypatch), full_inbox.InboxWait.pause
+
+    async def pause_with_unknown_outcome(wait, refusal):
+        with monkeypatch.context() as patch:
+            patch.setattr(wait._own, "_lost", object())
+            await pause(wait, refusal)
+
+    monkeypatch.setattr(full_inbox.InboxWait, "pause", pause_with_unknown_outcome)
+    monkeypatch.setattr(full_inbox.FullInboxes, "first_full", lambda *_: ())
+    hub = hawser.agent(agent.name + "/hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+    with hub.claim(ttl=TTL) as own, serving(hawser, agent.name, crew.step, concurrency=1) as stop:
+        until(lambda: len(waits) >= 3 and waits.total() >= 5)
+        assert len(crew.steps) == 3  # the allowance, the extra place and the slot
+        drain(own, 2 * SENDERS)
+        until(crew.is_done)
+        stop.set()
+    assert set(crew.steps.values()) == {1}
+
+
+@pytest.mark.usefixtures("give_up_at_stop")
+def test_a_save_that_keeps_its_slot_for_too_long_fails(hawser, agent, monkeypatch, caplog):
+    monkeypatch.setattr(worker, "MAX_ASKING", 1)
+    monkeypatch.setattr(full_inbox, "MAX_BLOCKED", 0)
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+    with serving(hawser, agent.name, crew.step, concurrency=1):
+        until(lambda: len(crew.steps) == SENDERS and max(crew.steps.values()) > 1)
+        first = next(iter(crew.steps))
+        assert f"{first!r} will retry" not in caplog.text  # it has no slot
+    assert f"the inbox of {hub.name!r} has stayed full" in caplog.text
+
+
+def test_the_wait_for_an_inbox_that_may_be_the_own_is_bounded(hawser, agent, monkeypatch, caplog):
+    monkeypatch.setattr(full_inbox, "MAX_BLOCKED", 0)
+    pause, other = full_inbox.InboxWait.pause, hawser.agent(agent.name + "-other")
+
+    async def pause_without_recipient(wait, refusal):
+        refusal._recipient = ""  # as from a node of 0.8.0
+        await pause(wait, refusal)
+
+    def step(turn):
+        turn.send(agent.name, "again")
+        turn.send(other.name, "hello")
+
+    monkeypatch.setattr(full_inbox.InboxWait, "pause", pause_without_recipient)
+    other.save([])
+    fill(hawser, agent.name, wake=(agent.name, HOUR))
+    with serving(hawser, agent.name, step):
+        until(lambda: "will retry" in caplog.text)
+    assert f"{agent.name!r} or {other.name!r} has stayed full" in caplog.text
 
 
 def test_a_save_does_not_wait_for_its_own_inbox(hawser, agent, caplog):

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import enum
 import logging
 import math
 import threading
@@ -31,6 +32,9 @@ MIN_PAUSE, MAX_PAUSE = 0.25, 3.0  # seconds between two attempts at an inbox tha
 # The min seconds for which a save keeps a slot that its recipient may need. Giving up at once
 # would repeat the steps as fast as the worker can run them.
 SLOT_TIME = 1.0
+# The max seconds for which a save keeps its slot, or waits for an inbox that may be its own.
+MAX_BLOCKED = 120.0
+STOP_MARGIN = 1.0  # seconds of the grace period that are left to release the agents
 GROWTH = 8  # consecutive successes after which one more save may be in flight
 MAX_POSTPONEMENT = 60  # seconds
 LOG_INTERVAL = 60.0  # min seconds between two warnings of a worker
@@ -58,10 +62,22 @@ class Slot(NamedTuple):
 
     free: Callable[[], contextlib.AbstractContextManager[object]]
     """Frees the slot while a question waits. Raises Unavailable if too many questions wait."""
-    free_for_save: Callable[[], contextlib.AbstractContextManager[object]]
-    """Frees the slot while a save waits. Raises Unavailable if too many steps have no slot."""
+    free_for_save: Callable[[bool], contextlib.AbstractContextManager[object]]
+    """Frees the slot while a save waits. Raises Unavailable if too many steps have no slot.
+
+    The argument is whether the save may get an extra place.
+    """
     is_stopped: Callable[[], bool]
     inboxes: FullInboxes
+
+
+class _Outcome(enum.Enum):
+    """The reason for which a save has stopped waiting."""
+
+    TURN = enum.auto()
+    YIELDS_SLOT = enum.auto()  # the recipient may need the slot
+    STOPPED = enum.auto()  # the grace period is about to end
+    BLOCKED = enum.auto()  # MAX_BLOCKED has passed
 
 
 @dataclass
@@ -80,6 +96,8 @@ class FullInboxes:
     """Gives the waiting saves of one worker their turns."""
 
     def __init__(self, prefix: str) -> None:
+        self.stop_at = math.inf
+        """The time at which all saves are given up."""
         self._prefix = prefix + "/"
         self._lock = threading.Lock()  # guards the fields below
         self._queues: dict[Recipients, _Queue] = {}  # none is empty
@@ -179,8 +197,9 @@ class FullInboxes:
         if oldest:
             oldest.wake()
 
-    def wake_all(self) -> None:
-        """Make all saves check whether the worker has stopped."""
+    def stop(self, grace: float) -> None:
+        """Give up all saves shortly before ``grace`` seconds have passed."""
+        self.stop_at = now() + grace - min(STOP_MARGIN, grace / 2)
         with self._lock:
             saves = [save for queue in self._queues.values() for save in queue.saves]
         for save in saves:
@@ -197,7 +216,8 @@ class InboxWait(contextlib.ExitStack):
         self._full: Recipients = ()  # of the last wait
         self._pause = MIN_PAUSE
         self._has_slot = True
-        self._give_up_at = math.inf
+        self._overdue_at = math.inf  # from then on, a served recipient may have the slot
+        self._blocked_at = math.inf
         self._wait = Wait()
 
     def wake(self) -> None:
@@ -212,74 +232,98 @@ class InboxWait(contextlib.ExitStack):
     async def let_others_go_first(self) -> None:
         """Wait before the first attempt, if other saves already wait for one of the inboxes.
 
-        Otherwise new saves would take all the space. It raises the errors of :meth:`pause`.
+        Otherwise new saves would take all the space.
+
+        Raises:
+            StepGivenUp: The recipient may need this save's slot.
+            OwnershipLost: The claim has ended.
         """
         others = [name for name in self._recipients if name != self._own.name]
         if full := self._inboxes.first_full(others):
-            await self._queue_for(full, is_refused=False)
+            await self._queue_for(full, None)
 
     async def pause(self, refusal: HawserError) -> None:
         """Wait before the next attempt.
 
         Raises:
-            StepGivenUp: The worker has stopped, or the recipient may need this save's slot.
+            StepGivenUp: The grace period is about to end, or the recipient may need the slot.
             OwnershipLost: The claim has ended.
-            HawserError: The refusal, if the inbox is the agent's own, which no wait can empty.
+            HawserError: The refusal, if the inbox is the agent's own, which no wait can empty, or
+                after ``MAX_BLOCKED``.
         """
         full = (refusal._recipient,) if refusal._recipient else tuple(sorted({*self._recipients}))
         if full == (self._own.name,):
             raise refusal
         if full != self._full:
             self.pass_turn()
-        await self._queue_for(full, is_refused=True)
+        await self._queue_for(full, refusal)
 
-    async def _queue_for(self, full: Recipients, *, is_refused: bool) -> None:
+    async def _queue_for(self, full: Recipients, refusal: HawserError | None) -> None:
+        """Wait in a queue. Without a refusal, a save gets one attempt before a stop or failure."""
         if not self._full:
             self._begin(full)
         self._full = full
-        self._inboxes.join(self, full, self._pause, is_refused=is_refused)
+        self._inboxes.join(self, full, self._pause, is_refused=refusal is not None)
         self._pause = min(2 * self._pause, MAX_PAUSE)
         try:
-            if not await self._await_turn():
+            outcome = await self._await_turn()
+            if outcome is _Outcome.YIELDS_SLOT or (refusal and outcome is _Outcome.STOPPED):
                 end = StepGivenUp(f"the inbox of {_names(full)} is full; the step will be repeated")
                 end.delay = 0 if self._slot.is_stopped() else self._inboxes.postponement(full)
                 raise end
+            if refusal and outcome is _Outcome.BLOCKED:
+                refusal.detail = f"the inbox of {_names(full)} has stayed full: {refusal.detail}"
+                raise refusal
         finally:
             self._inboxes.set_in_slot(self, has_slot=False)
             self._inboxes.leave(self, full)
 
     def _begin(self, full: Recipients) -> None:
         hold = self._own.hold
-        self._give_up_at = now() + with_jitter(SLOT_TIME, low=1, high=3)
+        self._overdue_at = now() + with_jitter(SLOT_TIME, low=1, high=3)
+        self._blocked_at = now() + MAX_BLOCKED
         self._inboxes.warn(self._own.name, full)
         self.callback(setattr, hold, "waits_for", hold.waits_for)
         hold.waits_for = "space in an inbox"
         hold._on_end.append(self.wake)
         self.callback(hold._on_end.remove, self.wake)
 
-    async def _await_turn(self) -> bool:
-        """Wait for the save's turn, and return False if the save must be given up instead."""
-        # The next attempt must find out whether a lost attempt was executed.
-        may_give_up = self._own._lost is None and any(map(self._inboxes.is_served, self._full))
+    async def _await_turn(self) -> _Outcome:
+        """Wait for the save's turn, or for the first of its deadlines."""
+        is_served = any(map(self._inboxes.is_served, self._full))
+        needs_extra_place = is_served and self._own._lost is not None
         while True:
             self._wait = wait = Wait()  # before the checks, so that no call of wake is missed
             self._own.check()
-            self._free_slot()
-            to_give_up = self._give_up_at - now() if may_give_up and self._has_slot else math.inf
-            if to_give_up <= 0 or self._slot.is_stopped():
-                return False
+            self._free_slot(may_exceed=needs_extra_place and now() >= self._overdue_at)
+            deadlines = self._deadlines(is_served=is_served)
+            outcome = min(deadlines, key=deadlines.__getitem__)
+            to_deadline = deadlines[outcome] - now()
+            if to_deadline <= 0:
+                return outcome
             to_turn = self._inboxes.time_to_turn(self, self._full)
             if to_turn <= 0:
-                return True
-            wait.timeout = min(to_turn, to_give_up)
+                return _Outcome.TURN
+            to_extra_place = MAX_PAUSE if needs_extra_place and self._has_slot else math.inf
+            wait.timeout = min(to_turn, to_deadline, to_extra_place)
             await wait
 
-    def _free_slot(self) -> None:
+    def _deadlines(self, *, is_served: bool) -> dict[_Outcome, float]:
+        deadlines = {_Outcome.STOPPED: self._inboxes.stop_at}
+        if self._own._lost is not None:
+            return deadlines  # the next attempt must find out whether a lost one was executed
+        if self._has_slot and is_served and not self._slot.is_stopped():
+            deadlines[_Outcome.YIELDS_SLOT] = self._overdue_at
+        if self._has_slot or self._own.name in self._full:
+            deadlines[_Outcome.BLOCKED] = self._blocked_at
+        return deadlines
+
+    def _free_slot(self, *, may_exceed: bool) -> None:
         if not self._has_slot:
             return
         self._inboxes.set_in_slot(self, has_slot=True)
         with contextlib.suppress(Unavailable):
-            self.enter_context(self._slot.free_for_save())
+            self.enter_context(self._slot.free_for_save(may_exceed))
             self._has_slot = False
             self._inboxes.set_in_slot(self, has_slot=False)
             self._inboxes.offer_place()  # several places may have been offered to this save

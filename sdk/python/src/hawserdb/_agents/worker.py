@@ -9,6 +9,7 @@ import collections
 import concurrent.futures
 import contextlib
 import inspect
+import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -40,6 +41,9 @@ MAX_STUCK, MAX_STUCK_PER_AGENT = 1000, 3
 # The steps that may wait for answers or for inboxes without a slot, unless the concurrency is
 # higher. Each has a connection and a thread.
 MAX_ASKING = 500
+# The min seconds between two places beyond that number. They go to saves that cannot be given up,
+# and would otherwise keep all slots from their own recipient.
+EXTRA_PLACE_INTERVAL = 10.0
 
 
 class Worker:
@@ -90,6 +94,7 @@ class Worker:
         # The open questions and waiting saves of each step that has no slot.
         self._asking = collections.Counter[Grant]()
         self._waiting_saves = 0
+        self._exceeded_at = -math.inf  # when a save last got an extra place
         self._topics = [Topic(topic)] if topic else []
         self._votes: Worker | None = None
         if prepare and not topic:
@@ -113,7 +118,7 @@ class Worker:
                     end = now() + self._grace
                     for worker, loop in zip(workers, claiming, strict=True):
                         worker._claims.stop()
-                        worker._inboxes.wake_all()
+                        worker._inboxes.stop(max(end - now(), 0))
                         worker._claims.join(max(end - now(), 0))
                         concurrent.futures.wait([loop], max(end - now(), 0))
                 finally:
@@ -144,7 +149,9 @@ class Worker:
             return not self._claims.is_stopped and self._offer().agents > 0
 
     @contextlib.contextmanager
-    def _without_slot(self, grant: Grant, *, is_save: bool) -> Iterator[None]:
+    def _without_slot(
+        self, grant: Grant, *, is_save: bool, may_exceed: bool = False
+    ) -> Iterator[None]:
         """Free a step's slot while it waits for another agent, which may need that slot.
 
         The step then continues without waiting for a slot: it may hold a lock that the other steps
@@ -154,10 +161,12 @@ class Worker:
             limit = max(MAX_ASKING, self._concurrency)
             waiting = len(self._asking) - (0 if is_save else self._waiting_saves)
             if grant not in self._asking and waiting >= limit:
-                raise Unavailable(
-                    f"{limit} steps of this worker already wait for answers; "
-                    "a retry of the step gets its answer"
-                )
+                if not may_exceed or now() - self._exceeded_at < EXTRA_PLACE_INTERVAL:
+                    raise Unavailable(
+                        f"{limit} steps of this worker already wait for answers; "
+                        "a retry of the step gets its answer"
+                    )
+                self._exceeded_at = now()
             self._asking[grant] += 1
             self._waiting_saves += is_save
             self._changed.notify_all()
@@ -221,7 +230,7 @@ class Worker:
         runner = None
         slot = Slot(
             free=lambda: self._without_slot(grant, is_save=False),
-            free_for_save=lambda: self._without_slot(grant, is_save=True),
+            free_for_save=lambda extra: self._without_slot(grant, is_save=True, may_exceed=extra),
             is_stopped=lambda: self._claims.is_stopped,
             inboxes=self._inboxes,
         )
