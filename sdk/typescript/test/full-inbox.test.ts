@@ -10,6 +10,7 @@ import { FullInboxes, InboxStillFull, inboxTiming } from "../src/agents/full-inb
 import { HawserError, type ServeStep } from "../src/index.js";
 import type { Owned } from "../src/store/agent.js";
 import { type Server, startServer } from "../src/testing.js";
+import { inboxWaitHeader } from "../src/transport/call.js";
 import type { Credentials } from "../src/transport/credentials.js";
 import { Nodes } from "../src/transport/nodes.js";
 import { claimDue, type Slot } from "../src/workers/due.js";
@@ -81,7 +82,9 @@ test("a waiting save continues during the grace period", async (t) => {
   };
   const { logged, stop } = serve(t, "team", 1, step, 60_000);
   await until(() => logged.length === 1);
+  const { mock } = t.mock.method(hawser, "call");
   const stopped = stop();
+  await until(() => mock.calls.filter((call) => call.arguments[2]?.headers?.[inboxWaitHeader]).length >= 3);
   const late = hawser.agent("late");
   await late.load();
   await late.save(null, { consume: [await late.receive()] });
