@@ -282,6 +282,8 @@ type listing struct {
 	complete, past []backupstore.File
 	// increments lists the finished increments, newest first.
 	increments []backupstore.File
+	// unfinished lists the archives and increments that are being written, or were abandoned.
+	unfinished []backupstore.File
 }
 
 // newest returns the newest archive that is not dated in the future, or zero if there is none.
@@ -378,6 +380,7 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 	}
 	all := l.all.Of(s.cfg.Cluster())
 	l.complete, l.increments = all.Archives, all.Increments
+	l.unfinished = slices.Concat(all.Unfinished, all.UnfinishedIncrements)
 	if l.now, err = s.cfg.Now(ctx); err != nil {
 		return l, nil, fmt.Errorf("get the cluster time from the leader: %w", err)
 	}

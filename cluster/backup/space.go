@@ -40,18 +40,15 @@ func (l listing) describeShortage(cfg Config, free float64) string {
 	if len(l.past) == 0 {
 		return ""
 	}
+	used := totalBytes(l.complete) + totalBytes(l.increments)
+	available := free + used + totalBytes(l.unfinished)
+	archiveSize := float64(l.past[0].Size)
+	incrementsSize := l.incrementBytesPer(cfg.Every)
 	archives := len(l.complete) + spareArchives // without expiry, no space is ever enough
+	need := used + spareArchives*(archiveSize+incrementsSize)
 	if cfg.Keep > 0 {
-		archives = max(int(cfg.Keep/cfg.Every), minArchives) + spareArchives
-	}
-	available := free + bytesBetween(l.complete, time.Time{}, l.now) + bytesBetween(l.increments, time.Time{}, l.now)
-	each := float64(l.past[0].Size)
-	if len(l.past) > 1 {
-		each += bytesBetween(l.increments, l.past[1].At, l.past[0].At)
-	}
-	need := float64(archives) * each
-	if cfg.Keep == 0 {
-		need = available - free + spareArchives*each
+		archives = archivesHeld(cfg.Keep, l.archiveInterval(cfg.Every))
+		need = float64(archives)*archiveSize + float64(archivesHeld(cfg.Keep, cfg.Every))*incrementsSize
 	}
 	if need <= available {
 		return ""
@@ -60,12 +57,34 @@ func (l listing) describeShortage(cfg Config, free float64) string {
 		need/1e6, archives, cfg.To, available/1e6)
 }
 
-// bytesBetween returns the size of the files that were begun after from, and not after to.
-func bytesBetween(files []backupstore.File, from, to time.Time) (size float64) {
+// archivesHeld returns the number of archives in a location that gains one per interval.
+func archivesHeld(keep, interval time.Duration) int {
+	return max(int(keep/interval), minArchives) + spareArchives
+}
+
+// archiveInterval returns the expected time between two archives. It exceeds every if the cluster
+// was idle, which includes the time since the newest archive.
+func (l listing) archiveInterval(every time.Duration) time.Duration {
+	if len(l.past) < minArchives {
+		return every
+	}
+	oldest := l.past[len(l.past)-1]
+	return max(every, l.now.Sub(oldest.At)/time.Duration(len(l.past)))
+}
+
+// incrementBytesPer returns the mean size of the increments that are written in one interval.
+func (l listing) incrementBytesPer(interval time.Duration) float64 {
+	if len(l.increments) == 0 {
+		return 0
+	}
+	oldest := l.increments[len(l.increments)-1]
+	span := max(interval, l.now.Sub(oldest.At))
+	return totalBytes(l.increments) * (float64(interval) / float64(span))
+}
+
+func totalBytes(files []backupstore.File) (size float64) {
 	for _, f := range files {
-		if f.At.After(from) && !f.At.After(to) {
-			size += float64(f.Size)
-		}
+		size += float64(f.Size)
 	}
 	return size
 }

@@ -46,3 +46,31 @@ func TestSchedule_ChecksTheDirectory(t *testing.T) {
 		t.Error("the directory holds nine billion archives, want a shortage")
 	}
 }
+
+func TestListing_DescribeShortage_FollowsTheHistory(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Now()
+	files := func(ages ...time.Duration) (list []backupstore.File) {
+		for _, age := range ages {
+			list = append(list, backupstore.File{At: now.Add(-age), Size: 1e9})
+		}
+		return list
+	}
+	busy := files(time.Hour, 7*time.Hour, 13*time.Hour)
+	for name, c := range map[string]struct {
+		archives, increments, unfinished []backupstore.File
+		want                             string
+	}{
+		"busy":                  {archives: busy, want: "122000 MB for 122 archives"},
+		"seldom writes":         {archives: files(day, 5*day, 9*day), want: "12000 MB for 12 archives"},
+		"idle since its start":  {archives: files(30*day-12*time.Hour, 30*day-6*time.Hour, 30*day), want: "5000 MB for 5 archives"},
+		"a burst of increments": {archives: busy, increments: files(2*time.Hour, 3*time.Hour, 4*time.Hour, 12*time.Hour), want: "366000 MB"},
+		"an unfinished archive": {archives: busy, unfinished: files(0), want: "can hold only 4000 MB"},
+	} {
+		l := listing{now: now, complete: c.archives, past: c.archives, increments: c.increments, unfinished: c.unfinished}
+		got := l.describeShortage(Config{To: backupstore.Directory("d"), Every: 6 * time.Hour, Keep: 30 * day}, 0)
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
