@@ -193,13 +193,13 @@ func (f *fetcher) fill(ctx context.Context, t *transfer) (err error) {
 	return fmt.Errorf("the %d bytes received do not match %s: %w", file.Size, file.Name, errWrongBytes)
 }
 
-// read reads a file from the source, starting at offset. It fails if the transfer stalls.
+// read reads a file from the source, starting at offset. It fails if all transfers stall.
 func (f *fetcher) read(ctx context.Context, t *transfer, offset int64, take func([]byte) error) error {
-	ctx, alive, cancel := withStall(ctx, stallTimeout)
-	defer cancel()
+	t.stall.beginRead()
+	defer t.stall.endRead()
 	last := time.Now()
 	return f.remote.Read(ctx, t.manifest.Source, t.manifest.ID, t.file.Name, offset, func(b []byte) error {
-		alive()
+		t.stall.received()
 		t.longestWait = max(t.longestWait, time.Since(last))
 		t.chunks++
 		last = time.Now()

@@ -347,6 +347,40 @@ func TestFetch_AdaptsToTheLink(t *testing.T) {
 	}
 }
 
+// thin is a source behind a link of 1 Mbit/s, which carries one chunk at a time.
+type thin struct {
+	Remote
+	busy chan struct{}
+}
+
+func (l thin) Read(ctx context.Context, node, id, file string, offset int64, take func([]byte) error) error {
+	return l.Remote.Read(ctx, node, id, file, offset, func(b []byte) error {
+		l.busy <- struct{}{}
+		isSent := async.Sleep(ctx, time.Duration(len(b))*8*time.Microsecond)
+		<-l.busy
+		if !isSent {
+			return context.Cause(ctx)
+		}
+		return take(b)
+	})
+}
+
+// Small files open the window. The large files after them wait for each other for longer than stallTimeout.
+func TestFetch_LargeFilesAfterSmallOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := tables(7, maxWindow+20, chunkSize, 1)
+		maps.Copy(state, tables(7, maxWindow, 100, 1))
+		n := newNet(t, map[string]content{"a": state})
+		f := n.fetcher(filepath.Join(t.TempDir(), "fetch"))
+		f.remote = thin{Remote: n, busy: make(chan struct{}, 1)}
+		_, dir, err := f.fetch(t.Context(), "a", 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		state.same(t, dir)
+	})
+}
+
 // encrypting holds the keys of the fetching nodes. Nil disables encryption.
 var encrypting *encryption.Keys
 
