@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -173,4 +174,28 @@ func TestJanitor_RewritesManyAgents(t *testing.T) {
 	if got := j.Backlog(); got != (Backlog{}) {
 		t.Errorf("the backlog is %+v, want none", got)
 	}
+}
+
+// longHistories is a view in which each history has endless pages, and nothing to rewrite.
+type longHistories struct{ fakeView }
+
+func (longHistories) Rewrites(hawser.AgentID, uint64) ([]history.Rewrite, uint64, error) {
+	time.Sleep(fruitlessBudget / 5)
+	return nil, 1, nil
+}
+
+// Claim: a full walk that finds nothing keeps to its budget, even within one agent's history.
+func TestJanitor_FruitlessWalkKeepsItsBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.states[agentID("a")] = []byte("state")
+		m.dead[agentID("a")] = history.Rewrite{}
+		j := m.janitor()
+		j.open = func() (view, error) { return longHistories{fakeView{m}}, nil }
+		start := time.Now()
+		j.walk(t.Context())
+		if took := time.Since(start); took != fruitlessBudget {
+			t.Errorf("the walk took %v of virtual time, want %v", took, fruitlessBudget)
+		}
+	})
 }

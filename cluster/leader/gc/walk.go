@@ -20,8 +20,7 @@ const (
 	walkInterval = 10 * time.Minute
 	// walkBudget is the time after which a walk waits for the next tick.
 	walkBudget = tickInterval / 4
-	// fruitlessBudget replaces walkBudget while a full walk finds nothing to rewrite. It applies between
-	// two lists of agents.
+	// fruitlessBudget replaces walkBudget while a full walk finds nothing to rewrite.
 	fruitlessBudget = tickInterval / 20
 )
 
@@ -65,8 +64,7 @@ func (j *Janitor) visitForTick(ctx context.Context, batch *rewriteBatch) bool {
 	rewrites := j.counts.rewrites.Load()
 	for time.Since(start) < walkBudget {
 		if len(w.left) == 0 {
-			isFruitless := time.Since(start) >= fruitlessBudget && j.counts.rewrites.Load() == rewrites
-			if isFruitless || time.Now().Before(w.next) {
+			if time.Now().Before(w.next) {
 				return true
 			}
 			if err := j.view(j.listForWalk); err != nil {
@@ -79,6 +77,10 @@ func (j *Janitor) visitForTick(ctx context.Context, batch *rewriteBatch) bool {
 		}
 		if !j.visit(ctx, batch) {
 			return false
+		}
+		isFruitless := len(batch.commands) == 0 && j.counts.rewrites.Load() == rewrites
+		if w.isFull && isFruitless && time.Since(start) >= fruitlessBudget {
+			return true
 		}
 	}
 	return true
