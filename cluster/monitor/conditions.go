@@ -116,7 +116,7 @@ var conditions = []rule{
 		Name: "limit-near",
 		Help: "The cluster, a node, a namespace or an agent uses at least 80 % of a limit that fills over time, " +
 			"such as connections, streams, sender sessions, tokens, cuts, a quota or the transaction log.",
-		Follows: "At the limit, calls that need more are refused, or old entries are dropped early.",
+		Follows: "At the limit, calls that need more are refused, or old entries are dropped early. A node with too many store files cannot be copied to another node.",
 		Do:      "hawser cluster status   # names each limit; the runbook links to its remedy",
 		More:    "reference/limits.md#limits-that-fill-over-time",
 	}, false, limitNear},
