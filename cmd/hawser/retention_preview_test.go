@@ -4,8 +4,10 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,10 +17,12 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -68,6 +72,26 @@ func TestRetention_DryRunInPages(t *testing.T) {
 		}
 		if pages < 2 {
 			t.Errorf("the dry run took %d page, want several", pages)
+		}
+	})
+}
+
+// Claim: an explicit --timeout limits a dry run at a slow node that answers probes.
+func TestRetention_DryRunObeysTheTimeout(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const timeout = 2 * time.Second
+		cluster := fakecluster.Start(t, 1)
+		cluster.SetFault(fakecluster.Hang)
+		ctx := cmdutil.WithDial(t.Context(), func(cfg client.Config) (*client.Client, error) {
+			cfg.DialOptions = append(cfg.DialOptions, cluster.DialOptions()...)
+			return client.Dial(cfg)
+		})
+		words := []string{"hawser", "retention", "set", "--keep-last", "1", "--dry-run", "--endpoints", cluster.Endpoints()[0], "--timeout", timeout.String()}
+		var stdout, stderr bytes.Buffer
+		start := time.Now()
+		code := run(ctx, words, strings.NewReader(""), &stdout, &stderr, cmdtest.NoEnv)
+		if took := time.Since(start); code == cmdutil.ExitOK || took < timeout/2 || took > timeout {
+			t.Errorf("code %d after %v of virtual time, want a timeout after %v: %s", code, took, timeout, &stderr)
 		}
 	})
 }

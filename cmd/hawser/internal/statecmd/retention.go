@@ -85,8 +85,8 @@ Examples:
 		},
 		Action: func(c *cli.Context) error {
 			connect := cmdutil.WithClient
-			if c.Bool(cmdutil.FlagDryRun) {
-				connect = cmdutil.WithStreamingClient // --timeout applies to each page
+			if c.Bool(cmdutil.FlagDryRun) && !c.IsSet(cmdutil.FlagTimeout) {
+				connect = cmdutil.WithStreamingClient // the count continues while a node responds
 			}
 			return connect(c, func(ctx context.Context, conn *client.Client) error { return runRetentionSet(ctx, env, c, conn) })
 		},
