@@ -25,6 +25,8 @@ from fleet import Fleet, Limits
 from workers import COMMANDS, HUB_COMMANDS, Setup, Weight, run_once
 
 PER_PROCESS = 1000  # agents
+KB = 1000
+MAX_SENT, MAX_STORED = 20 * KB, 5 * KB  # per step
 TIMEOUT = 60  # seconds for a start or a recovery without a limit of its own
 
 
@@ -51,12 +53,10 @@ def idle(fleet: Fleet, _: int) -> None:
         time.sleep(20)
 
 
-def chat(limits: Limits) -> Callable[[Fleet, int], None]:
-    def play(fleet: Fleet, _: int) -> None:
-        with fleet.event("they chat", limits):
-            time.sleep(30)
-
-    return play
+def follow_timers(fleet: Fleet, _: int) -> None:
+    """Steps are so rare here that most sent bytes belong to renewals and long polls."""
+    with fleet.event("each makes a step every 45 s", Limits(stored=MAX_STORED)):
+        time.sleep(20)
 
 
 def answer_at_once(fleet: Fleet, agents: int) -> None:
@@ -69,7 +69,7 @@ def answer_at_once(fleet: Fleet, agents: int) -> None:
 
 
 def write_at_once(fleet: Fleet, agents: int) -> None:
-    with fleet.event("all get a message at once", Limits()):
+    with fleet.event("all get a message at once", Limits(sent=MAX_SENT, stored=MAX_STORED)):
         run_once(fleet.nodes, "wake", agents)
         try:
             run_once(fleet.nodes, "await-consumed", agents)
@@ -141,13 +141,12 @@ class Trial(NamedTuple):
     has_one_core: bool = False
 
 
-KB = 1000
 STEP = 2600  # bytes that a step of a real conversation adds, at the median
 LONG = Weight(100 * KB, 2000 * KB, past_step=STEP, step=STEP)
 MEDIUM = Weight(50 * KB, 1000 * KB, past_step=STEP, step=STEP)
 TYPICAL = Weight(200 * KB, 200 * KB, past_step=STEP, step=STEP)
 SHORT_MESSAGES = Weight(700 * KB, 700 * KB, past_step=200, step=STEP)
-CHAT = chat(Limits(sent=20 * KB, stored=5 * KB))
+CHAT = [write_at_once, follow_timers]
 
 TRIALS = {
     "outage": Trial("run", 1000, twins=True, events=[outage(20)]),
@@ -160,10 +159,10 @@ TRIALS = {
     "overload": Trial("run", 3000, twins=True, events=[overload]),
     "start-pool": Trial("pool", 10000, twins=False, events=[]),
     **{f"idle-{runner}": Trial(runner, 1000, twins=False, events=[idle]) for runner in COMMANDS},
-    "chat": Trial("run", 1000, twins=True, events=[CHAT], weight=LONG),
-    "chat-pool": Trial("pool", 1000, twins=False, events=[CHAT], weight=LONG),
-    "chat-python": Trial("python", 1000, twins=False, events=[CHAT], weight=MEDIUM),
-    "chat-typescript": Trial("typescript", 1000, twins=False, events=[CHAT], weight=MEDIUM),
+    "chat": Trial("run", 1000, twins=True, events=CHAT, weight=LONG),
+    "chat-pool": Trial("pool", 1000, twins=False, events=CHAT, weight=LONG),
+    "chat-python": Trial("python", 1000, twins=False, events=CHAT, weight=MEDIUM),
+    "chat-typescript": Trial("typescript", 1000, twins=False, events=CHAT, weight=MEDIUM),
     "one-core": Trial(
         "run", 300, twins=False, events=[answer_at_once], weight=SHORT_MESSAGES, has_one_core=True
     ),
