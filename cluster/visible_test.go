@@ -96,7 +96,8 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		if err != nil || !ok || m.Input().Fields().ByName("namespace") == nil || m.Input().Fields().ByName("page_token") == nil {
 			continue
 		}
-		if row.Method == hawserv1.Transactions_ListUndone_FullMethodName { // its page tokens name agents, so it needs the whole namespace
+		// The page tokens of these calls name agents, so they need their whole scope.
+		if row.Method == hawserv1.Transactions_ListUndone_FullMethodName || row.Action == "set-retention" {
 			if text, err := pages(t, part, row.Method, m, 1); status.Code(err) != codes.PermissionDenied {
 				t.Errorf("%s: %q, %v; want a refusal", row.Action, text, err)
 			}
