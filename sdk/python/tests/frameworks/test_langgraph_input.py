@@ -204,7 +204,7 @@ def test_a_large_thread_gets_the_time_that_it_needs(
             raise Unavailable("timed out") from TimeoutError()
         return call(method, path, **more)
 
-    monkeypatch.setattr("hawserdb._store.agent.BYTES_PER_SECOND", 10e3)
+    monkeypatch.setattr("hawserdb._store.several.BYTES_PER_SECOND", 10e3)
     monkeypatch.setattr(saver.hawser, "call", slow)
     graph = echo(HawserSaver(saver.hawser, prefix=saver._prefix))
     assert graph.invoke({"messages": ["hello"]}, at())["messages"][1:] == [
