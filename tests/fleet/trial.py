@@ -146,7 +146,7 @@ LONG = Weight(100 * KB, 2000 * KB, past_step=STEP, step=STEP)
 MEDIUM = Weight(50 * KB, 1000 * KB, past_step=STEP, step=STEP)
 TYPICAL = Weight(200 * KB, 200 * KB, past_step=STEP, step=STEP)
 SHORT_MESSAGES = Weight(700 * KB, 700 * KB, past_step=200, step=STEP)
-CHAT = [write_at_once, follow_timers]
+CHAT = [follow_timers, write_at_once]  # a message delays the next timer by at least 30 s
 
 TRIALS = {
     "outage": Trial("run", 1000, twins=True, events=[outage(20)]),
