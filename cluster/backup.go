@@ -151,6 +151,9 @@ func (n *Node) recheckBackupKey() {
 // backups contain all of its data.
 func (n *Node) FlushBackups() bool { return n.backups.Flush() }
 
+// AbandonFlush reports that the node keeps running, although [Node.FlushBackups] may have been called.
+func (n *Node) AbandonFlush() { n.backups.AbandonFlush() }
+
 // writeLastIncrement backs up the latest changes of a single node that is stopping. In a cluster, the
 // other nodes do that.
 func (n *Node) writeLastIncrement(ctx context.Context) {

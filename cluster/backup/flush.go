@@ -3,6 +3,12 @@
 
 package backup
 
+// flushRetries records which failures the current flush has retried. A failure may be minutes old, and
+// its cause gone, such as the election at the node's start.
+type flushRetries struct {
+	poll, increment bool
+}
+
 // Flush starts the pending backups without waiting for their next poll, and an increment without
 // waiting for its time. It reports whether a backup is still pending, so a node that is about to stop
 // calls it until it returns false. A failed backup is retried once. Flush returns false if that retry
@@ -11,9 +17,8 @@ func (s *Schedule) Flush() (isPending bool) {
 	if s == nil {
 		return false
 	}
-	s.retryFailures()
 	s.mu.Lock()
-	isPending = !s.isSettled && s.status.Err == nil
+	isPending = !s.isSettled && s.retryPollLocked()
 	s.mu.Unlock()
 	if isPending {
 		signal(s.wake)
@@ -21,16 +26,22 @@ func (s *Schedule) Flush() (isPending bool) {
 	return s.FlushIncrement() || isPending
 }
 
-// FlushIncrement is like [Schedule.Flush], but only for increments.
+// FlushIncrement is like [Schedule.Flush], but only for increments. It retries an archive only if the
+// increment cannot be written without it.
 func (s *Schedule) FlushIncrement() (isPending bool) {
 	if s == nil || s.cfg.Incremental == 0 {
 		return false
 	}
-	s.retryFailures()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	unsaved, err := s.cfg.Unsaved(s.tip.Position)
-	if err != nil || s.hasFailedLocked() || !unsaved.exists(s.tip.Position) {
+	if err != nil || !unsaved.exists(s.tip.Position) {
+		return false
+	}
+	if s.awaitsArchiveLocked() && !s.retryPollLocked() {
+		return false
+	}
+	if !s.retryIncrementLocked() {
 		return false
 	}
 	s.isHurried = true
@@ -38,24 +49,40 @@ func (s *Schedule) FlushIncrement() (isPending bool) {
 	return true
 }
 
-// retryFailures clears the last failures and repeats those backups, unless a flush has done so already.
-// A failure may be minutes old, and its cause gone, such as the election at the node's start.
-func (s *Schedule) retryFailures() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.hasFailedLocked() || s.hasFlushRetried {
+// AbandonFlush reports that the node keeps running, so that its next flush may retry failures again.
+func (s *Schedule) AbandonFlush() {
+	if s == nil {
 		return
 	}
-	s.hasFlushRetried = true
-	s.status.Err, s.incrementErr = nil, nil
-	signal(s.wake)
-	signal(s.increments.wake)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retried = flushRetries{}
 }
 
-// hasFailedLocked reports whether the last increment has failed, or a poll that has work left.
-func (s *Schedule) hasFailedLocked() bool {
-	hasPollFailed := !s.isSettled && s.status.Err != nil
-	return hasPollFailed || s.incrementErr != nil
+// awaitsArchiveLocked reports whether increments may be impossible until a poll has written an archive.
+func (s *Schedule) awaitsArchiveLocked() bool {
+	isContinuable := s.tip.Position.Offset > 0 && s.tip.Unreadable == nil
+	isReplaced := s.replace == s.tip.Base.Name
+	return !s.isSettled && (!isContinuable || isReplaced)
+}
+
+// retryPollLocked repeats a failed poll. It returns false if this flush has done so in vain.
+func (s *Schedule) retryPollLocked() (maySucceed bool) {
+	if s.status.Err != nil && !s.retried.poll {
+		s.retried.poll = true
+		s.status.Err = nil
+		signal(s.wake)
+	}
+	return s.status.Err == nil
+}
+
+// retryIncrementLocked clears an increment's failure. It returns false if this flush has done so in vain.
+func (s *Schedule) retryIncrementLocked() (maySucceed bool) {
+	if s.incrementErr != nil && !s.retried.increment {
+		s.retried.increment = true
+		s.incrementErr = nil
+	}
+	return s.incrementErr == nil
 }
 
 func (s *Schedule) setSettled(is bool) {

@@ -7,12 +7,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/backup"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // failingWhile makes every backup fail while isDown is set, as it does during an election.
@@ -55,27 +58,86 @@ func TestFlush_RetriesFailedArchive(t *testing.T) {
 	})
 }
 
-// Claim: such a failure does not cost the last increment either. A lasting failure ends the flush.
-func TestFlush_RetriesFailedIncrementOnce(t *testing.T) {
-	for _, lasts := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			var isDown atomic.Bool
-			isDown.Store(true)
-			s, names := filled(1, time.Hour)
-			s.files[names[0]].Buffer = *bytes.NewBuffer(continuable)
-			s.quota = 0
-			n := start(s, 0, 0, withOneChange, failingWhile(&isDown))
-			defer n.Close()
-			time.Sleep(time.Second)
-			isDown.Store(lasts)
-			isPending := flushFor(n.FlushIncrement)
-			status := n.Status()
-			if lasts && isPending {
-				t.Errorf("a lasting failure has not ended the flush: %+v", status)
-			}
-			if !lasts && status.Increments == 0 {
-				t.Errorf("the increment was not retried: %+v", status)
-			}
+// stop is the situation of a single node that stops, with increments enabled.
+type stop struct {
+	// wasDown makes all backups fail before the stop, and staysDown also during it.
+	wasDown, staysDown bool
+	// hasStayed is set if the node has flushed before, and has then kept running for a client.
+	hasStayed bool
+	// isArchiveStuck is set if an archive is due, and fails whenever it is tried.
+	isArchiveStuck bool
+	hasChange      bool
+}
+
+// allStops returns every combination.
+func allStops() (stops []stop) {
+	for bits := range 1 << 5 {
+		isSet := func(bit int) bool { return bits&(1<<bit) != 0 }
+		stops = append(stops, stop{
+			wasDown:        isSet(0),
+			staysDown:      isSet(1),
+			hasStayed:      isSet(2),
+			isArchiveStuck: isSet(3),
+			hasChange:      isSet(4),
 		})
+	}
+	return stops
+}
+
+// Claim: the flush of a stopping node ends, and writes the last change whenever that is possible. It
+// starts no archive that the change does not need.
+func TestFlushIncrement_SavesWhatItCan(t *testing.T) {
+	for _, each := range allStops() {
+		t.Run(fmt.Sprintf("%+v", each), func(t *testing.T) { synctest.Test(t, each.check) })
+	}
+}
+
+func (each stop) check(t *testing.T) {
+	var isDown, isChanged atomic.Bool
+	var archives atomic.Int64
+	s, names := filled(1, time.Hour)
+	s.files[names[0]].Buffer = *bytes.NewBuffer(continuable)
+	s.quota = 0
+	if each.isArchiveStuck {
+		s.every = 30 * time.Minute
+	}
+	n := start(s, 0, 0, withOneChange, failingWhile(&isDown), func(cfg *backup.Config) {
+		unsaved := cfg.Unsaved
+		cfg.Unsaved = func(since snapshot.Position) (backup.Unsaved, error) {
+			if isChanged.Load() {
+				return unsaved(since)
+			}
+			return backup.Unsaved{Position: archived}, nil
+		}
+		cfg.Write = func(context.Context, io.Writer, time.Time) error {
+			archives.Add(1)
+			return errFull
+		}
+	})
+	defer n.Close()
+	time.Sleep(time.Second)
+
+	isDown.Store(each.wasDown)
+	isChanged.Store(each.hasChange)
+	if each.wasDown {
+		time.Sleep(10 * time.Minute)
+	}
+	if each.hasStayed {
+		flushFor(n.Flush)
+		n.AbandonFlush()
+	}
+	synctest.Wait()
+
+	isDown.Store(each.staysDown)
+	before := archives.Load()
+	if flushFor(n.FlushIncrement) {
+		t.Errorf("the flush has not ended: %+v", n.Status())
+	}
+	synctest.Wait()
+	if each.hasChange && !each.staysDown && n.Status().Increments != 1 {
+		t.Errorf("the change was not saved: %+v", n.Status())
+	}
+	if started := archives.Load() - before; started > 0 {
+		t.Errorf("the flush has started %d archives", started)
 	}
 }

@@ -154,8 +154,7 @@ type Schedule struct {
 	isSettled, isHurried bool
 	// incrementErr is the last failure to write an increment. The next success clears it.
 	incrementErr error
-	// hasFlushRetried is set once a flush has retried the failed backups.
-	hasFlushRetried bool
+	retried      flushRetries
 }
 
 // Start starts a Schedule. Call Close to stop it.

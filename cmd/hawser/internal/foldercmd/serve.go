@@ -134,7 +134,11 @@ func (s *server) run(ctx context.Context, node *cluster.Node) error {
 		return err
 	}
 	h := newHolds(s.idle)
-	h.isBusy, h.beforeAdmit = node.FlushBackups, s.guard.check
+	h.isBusy = node.FlushBackups
+	h.beforeAdmit = func() {
+		s.guard.check()
+		node.AbandonFlush()
+	}
 	err = s.publish(folder.Node{
 		PID: os.Getpid(), URL: "http://" + node.HTTPAddr(), Endpoint: node.ClientAddr(), Hold: l.Addr().String(), Key: h.key, Reply: h.reply,
 	})
