@@ -12,8 +12,9 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// lateStream is a stream of renewals that was abandoned after a timeout. It stays open for
-// maxLateWait, so that its response still counts, and so that the client can return to it.
+// lateStream is a stream of renewals that was abandoned after a timeout. It awaits its response for
+// maxLateWait, so that the response still counts. With a response, it stays open until the client has
+// another stream, so that the client can return to it.
 type lateStream struct {
 	endpoint    *endpoint
 	stream      grpc.BidiStreamingClient[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]
@@ -21,7 +22,7 @@ type lateStream struct {
 	tokenSerial uint64
 	// done is closed when the response has arrived, or the stream has ended.
 	done <-chan struct{}
-	// expiry ends the stream.
+	// expiry ends the stream if no response has arrived.
 	expiry *time.Timer
 }
 
@@ -37,18 +38,23 @@ func (s *lateStream) awaitsResponse() bool {
 // leaveOpen keeps the current stream open after [keepAliveStream.drop]. At most one stream is left
 // open, because a node limits these streams.
 func (r *keepAliveStream) leaveOpen(done <-chan struct{}) {
-	if r.left != nil && r.left.awaitsResponse() {
+	r.closeAnswered()
+	if r.left != nil {
 		return
 	}
-	r.closeLeft()
-	r.left = &lateStream{
+	left := &lateStream{
 		endpoint:    r.endpoint,
 		stream:      r.stream,
 		cancel:      r.cancel,
 		tokenSerial: r.tokenSerial,
 		done:        done,
-		expiry:      time.AfterFunc(maxLateWait, r.cancel),
 	}
+	left.expiry = time.AfterFunc(maxLateWait, func() {
+		if left.awaitsResponse() {
+			left.cancel()
+		}
+	})
+	r.left = left
 	r.cancel = func() {}
 }
 
@@ -59,14 +65,22 @@ func (r *keepAliveStream) resume() bool {
 	if left == nil || left.awaitsResponse() {
 		return false
 	}
-	if left.stream.Context().Err() != nil || !left.expiry.Stop() {
+	if left.stream.Context().Err() != nil {
 		return false
 	}
+	left.expiry.Stop()
 	r.left = nil
 	r.endpoint, r.stream = left.endpoint, left.stream
 	r.cancel, r.tokenSerial = left.cancel, left.tokenSerial
 	r.client.router.resumed(r.endpoint)
 	return true
+}
+
+// closeAnswered closes the stream that was left open, unless it still awaits its response.
+func (r *keepAliveStream) closeAnswered() {
+	if r.left != nil && !r.left.awaitsResponse() {
+		r.closeLeft()
+	}
 }
 
 func (r *keepAliveStream) closeLeft() {

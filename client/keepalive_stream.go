@@ -83,6 +83,7 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 			return nil, err
 		}
 	}
+	r.closeAnswered()
 	if r.endpoint.conn.GetState() == connectivity.Shutdown { // the main connection was closed, so stop using the spare connection too
 		r.cancel()
 	}

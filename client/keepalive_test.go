@@ -5,6 +5,7 @@ package client_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -163,11 +164,18 @@ func TestClaim_LastsWhileATransferFillsTheConnection(t *testing.T) {
 // Claim: a client that cannot open another stream in time continues with the stream that answered
 // late. Method: no second stream opens, as in a process that is too busy for a handshake.
 func TestClaim_LastsWhileNoOtherStreamOpens(t *testing.T) {
-	for _, delay := range []time.Duration{600 * time.Millisecond, 900 * time.Millisecond} {
-		t.Run(delay.String(), func(t *testing.T) {
-			simtest.Run(t, func(t *testing.T) {
-				slowRenewals{by: delay, hasOpened: new(atomic.Bool)}.keepClaim(t, hawser.DefaultTTL)
+	longest := map[time.Duration]time.Duration{
+		hawser.DefaultTTL: time.Second,
+		10 * time.Second:  2400 * time.Millisecond,
+		15 * time.Second:  2400 * time.Millisecond,
+	}
+	for ttl, limit := range longest {
+		for delay := 600 * time.Millisecond; delay <= limit; delay += 300 * time.Millisecond {
+			t.Run(fmt.Sprintf("%v of %v", delay, ttl), func(t *testing.T) {
+				simtest.Run(t, func(t *testing.T) {
+					slowRenewals{by: delay, hasOpened: new(atomic.Bool)}.keepClaim(t, ttl)
+				})
 			})
-		})
+		}
 	}
 }
