@@ -192,6 +192,23 @@ def test_an_asyncio_timeout_waits_for_a_late_answer(program, postponed, call):
     assert program.answer("no") == "no"
 
 
+def test_a_deadline_that_checks_the_clock_does_not_wait_for_its_own_answer(program, postponed):
+    # Like anyio's, this timer sets itself again if the replay fires it before its time.
+    lines = (
+        "async def review():",
+        "    loop, over = asyncio.get_running_loop(), asyncio.Event()",
+        "    when = loop.time() + (0.01 if first else 0.2)",
+        "    def check(): over.set() if loop.time() >= when else loop.call_at(when, check)",
+        "    loop.call_at(when, check)",
+        "    await over.wait()",
+        "    return await run.ask('Allow?')",
+    )
+    program.monkeypatch.setattr("hawserdb.durable._driver.replay.GRACE", 3)
+    deploy(program, *postponed, *lines, "return await asyncio.create_task(review())")
+    assert program.answer("no") == "no"
+    assert not world["postponed"].is_set()
+
+
 @pytest.mark.parametrize("operation", ["fetch('a')", "run.sync.ask('First?')"])
 def test_a_timeout_does_not_wait_for_an_answer_that_came_later(program, operation):
     lines = (

@@ -59,10 +59,11 @@ class _Timer:
     name: str  # a digest of the preceding step's key, and the timer's number after that step
     delay: float  # the seconds for which the workflow has set the timer
     due: float  # the time at which the timer fires, by the run's clock
+    when: float  # the time for which the workflow has set the timer, by the event loop's clock
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
     number: int  # the timer's sequence number within the execution
-    expiry: Expiry | None  # None for a sleep
+    expiry: Expiry | None  # None if the timer is never postponed, as for a sleep
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
     is_kept: bool = False  # the timer is to be recorded when it fires, or when the run is suspended
@@ -119,6 +120,7 @@ class Timers:
         self.fired = 0
         """How many timers have fired, counting only those that a suspension would preserve."""
         self._last_delivery = 0.0
+        self._firing: _Timer | None = None  # the timer whose callback is running
 
     def now(self) -> float:
         """Return the time on the run's clock."""
@@ -145,10 +147,11 @@ class Timers:
             name,
             delay,
             self.now() + delay,
+            when,
             callback,
             lambda seconds, call: call_at(loop_time() + seconds, call),
             self._number,
-            expiry,
+            None if self._repeats_recorded(when) else expiry,
         )
         timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
@@ -167,6 +170,14 @@ class Timers:
         outer = (other for other in _enclosing.get()[-MAX_RECORDED:] if other.is_pending)
         _enclosing.set((*outer, timer))
         return timer.handle
+
+    def _repeats_recorded(self, when: float) -> bool:
+        """Report whether the callback of a recorded timer is setting that timer again.
+
+        anyio does so if a replay fires its deadline early. The record says that it has expired.
+        """
+        timer = self._firing
+        return timer is not None and timer.is_recorded and timer.when == when
 
     def note_operation(self, follows: str) -> None:
         """Note that the current task begins a step or wait, so that its timeouts get recorded.
@@ -328,7 +339,11 @@ class Timers:
             is_new = not timer.is_recorded and (not timer.expiry or timer.expiry.expire())
             if is_new and timer.is_kept:
                 self._record(timer, self.now())
-            timer.callback()
+            self._firing = timer
+            try:
+                timer.callback()
+            finally:
+                self._firing = None
 
     def _record(self, timer: _Timer, due: float) -> None:
         self._about.setdefault("timers", {})[timer.name] = [round(due, 3), timer.delay]
