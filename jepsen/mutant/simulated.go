@@ -155,7 +155,7 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 		{
 			Name: "wake-up-lost", Defect: "a message that arrives while its agent is claimed does not make the agent due after the release",
 			By:   []string{"wake-ups"},
-			File: "fsm/queue/index.go", Change: []string{"e.isPaused = s.pausesSteps()", "e.isPaused, r.listen = s.pausesSteps(), r.listen && !old.isRunning"},
+			File: "fsm/queue/index.go", Change: []string{"e.isPaused = s.pausesSteps()", "e.isPaused, s.rules.listen = s.pausesSteps(), r.listen && !old.isRunning"},
 			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
 		},
 		{
