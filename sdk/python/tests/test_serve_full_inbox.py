@@ -10,6 +10,7 @@ import collections
 import json
 import threading
 
+import aged
 import pytest
 from relay import Relay
 from test_serve import HOUR, TTL, serving
@@ -73,7 +74,7 @@ class Crew:
 
 
 def last_payloads(agent):
-    return [message.json() for message in agent._inbox(CAPACITY, 0)]
+    return [message.json() for message in agent._inbox(aged.message(CAPACITY), 0)]
 
 
 @pytest.fixture
