@@ -149,17 +149,24 @@ test("the wait for a place does not count toward the timeout, and a signal ends 
 });
 
 test("large calls do not take turns to time out at a silent node", async (t) => {
-  const { url, held } = await startNode(t);
+  const { url } = await startNode(t);
   const db = new Hawser({ url, timeout: 500 });
   const count = 20 * places;
-  let sentBeforeHalfFailed = 0;
+  // Count in the client, because on a busy machine a call may time out before it reaches the node.
+  const started = new Set<Transfer>();
+  const { enter } = Transfer.prototype;
+  t.mock.method(Transfer.prototype, "enter", async function (this: Transfer, signal: AbortSignal | undefined) {
+    await enter.call(this, signal);
+    started.add(this);
+  });
+  let startedBeforeHalfFailed = 0;
   let failed = 0;
   const load = async (i: number) => {
     await assert.rejects(db.call("GET", `state/a${i}`, { responseSize: large.length }), { reasonCode: "timeout" });
-    if (++failed === count / 2) sentBeforeHalfFailed = new Set(held.map(({ req }) => req.url)).size;
+    if (++failed === count / 2) startedBeforeHalfFailed = started.size;
   };
   await Promise.all(times(count, load));
-  assert.ok(sentBeforeHalfFailed > count / 2 + 2 * places, `only ${sentBeforeHalfFailed} calls were sent`);
+  assert.ok(startedBeforeHalfFailed > count / 2 + 2 * places, `only ${startedBeforeHalfFailed} calls have started`);
 });
 
 const unbounded = 4; // calls other than loads that may get a large response without a place
