@@ -174,7 +174,7 @@ class Timers:
     def _repeats_recorded(self, when: float) -> bool:
         """Report whether the callback of a recorded timer is setting that timer again.
 
-        anyio does so if a replay fires its deadline early. The record says that it has expired.
+        anyio does so if a replay fires its deadline early. Its expiry is already recorded.
         """
         timer = self._firing
         return timer is not None and timer.is_recorded and timer.when == when
