@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 var errRefused = errors.New("refused")
@@ -71,6 +72,17 @@ func (w *world) kill() {
 			l.Close()
 		}
 	})
+}
+
+// ping takes a round trip. While the leader is mute, the response is delayed and not lost, as with TCP.
+func (w *world) ping(ctx context.Context, _ string) error {
+	var delay time.Duration
+	w.do(func() { delay = w.distance; w.pings++ })
+	for mute := true; mute && ctx.Err() == nil; delay = time.Millisecond {
+		async.Sleep(ctx, delay)
+		w.do(func() { mute = w.mute })
+	}
+	return ctx.Err()
 }
 
 func (w *world) start(t *testing.T) *Detector {
@@ -133,14 +145,7 @@ func (w *world) start(t *testing.T) *Detector {
 			return d
 		},
 		Refused: func(err error) bool { return errors.Is(err, errRefused) },
-		Ping: func(ctx context.Context, _ string) error {
-			mute := false
-			w.do(func() { mute = w.mute; w.pings++ })
-			if mute {
-				<-ctx.Done()
-			}
-			return ctx.Err()
-		},
+		Ping:    w.ping,
 		Ask: func(_ context.Context, voter, leader string, term uint64) (a policy.Answer, err error) {
 			if voter != "n3" || leader != "n1" || term != 5 {
 				t.Errorf("%s is asked about %s of term %d", voter, leader, term)
@@ -216,7 +221,7 @@ func TestDetector_Faults(t *testing.T) {
 		"one retransmission between regions": {func(w *world) {
 			w.do(func() { w.distance = 200 * time.Millisecond })
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.5} })
-			time.AfterFunc(600*time.Millisecond, func() { w.do(func() { w.mute = false }) })
+			time.AfterFunc(625*time.Millisecond, func() { w.do(func() { w.mute = false }) })
 		}, never, 0},
 		"links that become poor": {func(w *world) {
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.7} })
