@@ -41,7 +41,7 @@ func (s *Schedule) FlushIncrement() (isPending bool) {
 	if s.awaitsArchiveLocked() && !s.retryPollLocked() {
 		return false
 	}
-	if !s.retryIncrementLocked() {
+	if !s.forgetIncrementErrorLocked() {
 		return false
 	}
 	s.isHurried = true
@@ -76,8 +76,8 @@ func (s *Schedule) retryPollLocked() (maySucceed bool) {
 	return s.status.Err == nil
 }
 
-// retryIncrementLocked clears an increment's failure. It returns false if this flush has done so in vain.
-func (s *Schedule) retryIncrementLocked() (maySucceed bool) {
+// forgetIncrementErrorLocked clears an increment's failure. It returns false if this flush has done so in vain.
+func (s *Schedule) forgetIncrementErrorLocked() (maySucceed bool) {
 	if s.incrementErr != nil && !s.retried.increment {
 		s.retried.increment = true
 		s.incrementErr = nil
