@@ -4,6 +4,7 @@
 """A replay that stops waiting for a branch does not act without that branch's records."""
 
 import threading
+from unittest import mock
 
 import pytest
 from test_durable_divergence import LEFT, NEXT, PAY, _first_execution, deploy, world
@@ -11,6 +12,7 @@ from test_durable_rules import calls, program
 from test_durable_warnings import warned
 
 from hawserdb.durable._asyncio import timed_waits
+from hawserdb.durable._concurrency.timers import Timers
 
 __all__ = ["_first_execution", "program", "warned"]
 
@@ -190,6 +192,42 @@ def test_an_asyncio_timeout_waits_for_a_late_answer(program, postponed, call):
     decide = "async def decide(): return await asyncio.wait_for(asyncio.to_thread(guard), limit)"
     deploy(program, *postponed, decide, f"return await {call}")
     assert program.answer("no") == "no"
+
+
+class Deadline:
+    """A deadline in one execution. Like anyio's, it sets itself again if it fires early."""
+
+    def __init__(self, about):
+        self.time, self.is_over, self.expiry, self.callbacks = 0, False, mock.Mock(), []
+        self.timers = Timers(about, [], lambda: self.time)
+        self.check()
+
+    def check(self):
+        self.is_over = self.time >= 60
+        if not self.is_over:
+            self.timers.schedule(self.call_at, lambda: self.time, 60, self.check, "", self.expiry)
+
+    def call_at(self, when, callback):
+        self.callbacks.append(callback)
+        return mock.Mock(cancelled=lambda: False)
+
+    def become_due(self, *, has_unreached_answer):
+        self.time, self.expiry.is_early.return_value = 60, has_unreached_answer
+        self.callbacks[-1]()
+
+
+@pytest.mark.parametrize("has_expired", [True, False])
+def test_only_a_deadline_that_has_expired_before_overtakes_an_answer(has_expired):
+    first = Deadline(about := {})
+    if has_expired:
+        first.become_due(has_unreached_answer=False)
+    else:
+        first.timers.note_pause()
+        first.timers.suspend(1, 2)
+    replay = Deadline(about)
+    assert replay.timers.advance(60)
+    replay.become_due(has_unreached_answer=True)
+    assert replay.is_over == has_expired
 
 
 def test_a_deadline_that_checks_the_clock_does_not_wait_for_its_own_answer(program, postponed):

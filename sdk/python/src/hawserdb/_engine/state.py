@@ -125,7 +125,8 @@ class RunState(Result, total=False):
 
     # Fields for the asyncio timers that the workflow sets outside of steps.
 
-    # Each timer's due time on the clock of the run's asyncio timers, and its delay.
+    # Each timer's due time on the clock of the run's asyncio timers, and its delay. A timer that
+    # was recorded before it fired has a second entry; see the module timers.
     timers: dict[str, list[float]]
     # The time on the clock of the run's asyncio timers when the run was suspended, then the start
     # and end times of the suspension.

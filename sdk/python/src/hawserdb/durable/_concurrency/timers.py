@@ -13,7 +13,9 @@ timer without a record runs in real time, because it may guard real I/O.
 
 The timers inside of steps are ordinary asyncio timers. Two fields of the run's state belong here:
 
-- ``timers`` maps the name of a timer to ``[time at which it fires, its original delay]``.
+- ``timers`` maps the name of a timer to ``[time at which it fires, its original delay]``. If the
+  timer was recorded before it fired, a second entry has the same value, and its name ends with
+  ``UNFIRED``.
 - ``suspended`` is ``[the run's clock at the suspension, start, end]``. The start and the end are
   the cluster's times between which the run's clock advances while no process executes the run.
 """
@@ -39,6 +41,7 @@ MAX_RECORDED = 10
 # The max number of timers to keep in the run's state, which is sent whole with every save. Beyond
 # that number, expired timers move into the journal record of a step.
 MAX_RECENT = 16
+UNFIRED = " unfired"  # earlier releases look up no such name
 RECHECK = 0.05  # seconds between two checks whether a paused timer may fire
 
 CallAt = Callable[[float, Callable[[], None]], asyncio.TimerHandle]
@@ -151,12 +154,11 @@ class Timers:
             callback,
             lambda seconds, call: call_at(loop_time() + seconds, call),
             self._number,
-            None if self._repeats_recorded(when) else expiry,
+            None if self._repeats_expired(when) else expiry,
         )
         timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
-        entry = self._about.get("timers", {}).get(name) or self._past.get(name)
-        due, recorded_delay = entry or (0, None)
+        due, recorded_delay = self._entry(name) or (0, None)
         # A clearly different delay means that the record belongs to another timer.
         if recorded_delay is not None and math.isclose(
             delay, recorded_delay, rel_tol=0.2, abs_tol=0.25
@@ -171,13 +173,18 @@ class Timers:
         _enclosing.set((*outer, timer))
         return timer.handle
 
-    def _repeats_recorded(self, when: float) -> bool:
-        """Report whether the callback of a recorded timer is setting that timer again.
+    def _entry(self, name: str) -> list[float] | None:
+        return self._about.get("timers", {}).get(name) or self._past.get(name)
 
-        anyio does so if a replay fires its deadline early. Its expiry is already recorded.
+    def _repeats_expired(self, when: float) -> bool:
+        """Report whether a timer that fired in an earlier execution is setting itself again.
+
+        anyio does so if a replay fires its deadline early.
         """
         timer = self._firing
-        return timer is not None and timer.is_recorded and timer.when == when
+        if timer is None or timer.when != when:
+            return False
+        return timer.is_recorded and not self._entry(timer.name + UNFIRED)
 
     def note_operation(self, follows: str) -> None:
         """Note that the current task begins a step or wait, so that its timeouts get recorded.
@@ -282,6 +289,8 @@ class Timers:
         timers = [timer for timer in self._pending() if self._outlasts(timer)]
         if timers:
             for timer in timers:
+                if not timer.is_recorded:
+                    self._record(timer, timer.due, UNFIRED)
                 timer.is_recorded = True
                 self._record(timer, timer.due)
             self._about["suspended"] = [self.now(), since, until]
@@ -345,5 +354,5 @@ class Timers:
             finally:
                 self._firing = None
 
-    def _record(self, timer: _Timer, due: float) -> None:
-        self._about.setdefault("timers", {})[timer.name] = [round(due, 3), timer.delay]
+    def _record(self, timer: _Timer, due: float, suffix: str = "") -> None:
+        self._about.setdefault("timers", {})[timer.name + suffix] = [round(due, 3), timer.delay]
