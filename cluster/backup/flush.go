@@ -3,6 +3,8 @@
 
 package backup
 
+import "github.com/hawserdb/hawser/internal/backupstore"
+
 // flushRetries records which failures the current flush has retried. A failure may be minutes old, and
 // its cause gone, such as the election at the node's start.
 type flushRetries struct {
@@ -62,8 +64,8 @@ func (s *Schedule) AbandonFlush() {
 // awaitsArchiveLocked reports whether increments may be impossible until a poll has written an archive.
 func (s *Schedule) awaitsArchiveLocked() bool {
 	isContinuable := s.tip.Position.Offset > 0 && s.tip.Unreadable == nil
-	isReplaced := s.replace == s.tip.Base.Name
-	return !s.isSettled && (!isContinuable || isReplaced)
+	hasEnded := s.tip.Length >= backupstore.MaxChain || s.outdated == s.tip.Base.Name
+	return !s.isSettled && (!isContinuable || hasEnded)
 }
 
 // retryPollLocked repeats a failed poll. It returns false if this flush has done so in vain.

@@ -66,19 +66,22 @@ type stop struct {
 	hasStayed bool
 	// isArchiveStuck is set if an archive is due, and fails whenever it is tried.
 	isArchiveStuck bool
+	// isArchiveEarly is like isArchiveStuck, for an archive that the writer of increments requests.
+	isArchiveEarly bool
 	hasChange      bool
 }
 
 // allStops returns every combination.
 func allStops() (stops []stop) {
-	for bits := range 1 << 5 {
+	for bits := range 1 << 6 {
 		isSet := func(bit int) bool { return bits&(1<<bit) != 0 }
 		stops = append(stops, stop{
 			wasDown:        isSet(0),
 			staysDown:      isSet(1),
 			hasStayed:      isSet(2),
 			isArchiveStuck: isSet(3),
-			hasChange:      isSet(4),
+			isArchiveEarly: isSet(4),
+			hasChange:      isSet(5),
 		})
 	}
 	return stops
@@ -108,6 +111,9 @@ func (each stop) check(t *testing.T) {
 				return unsaved(since)
 			}
 			return backup.Unsaved{Position: archived}, nil
+		}
+		if each.isArchiveEarly {
+			cfg.Continues = func() [16]byte { return [16]byte{1} }
 		}
 		cfg.Write = func(context.Context, io.Writer, time.Time) error {
 			archives.Add(1)

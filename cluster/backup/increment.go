@@ -208,6 +208,9 @@ func (s *Schedule) writeIncrement(ctx context.Context, tip backupstore.Tip, at t
 		return err
 	}
 	if end.Offset == 0 {
+		s.mu.Lock()
+		s.outdated = tip.Base.Name
+		s.mu.Unlock()
 		s.requestArchive(tip.Base, "the node no longer knows the changes since the last backup")
 		return s.extendBridge(ctx, at)
 	}

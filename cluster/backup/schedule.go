@@ -146,6 +146,9 @@ type Schedule struct {
 	// last requested.
 	replace   string
 	requested time.Time
+	// outdated is the name of an archive whose chain has ended, because the node no longer knows the
+	// changes that follow it.
+	outdated string
 	// bridge holds the position in the change log from which increments continue while this node is
 	// still writing an archive.
 	bridge bridge
