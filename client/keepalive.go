@@ -23,7 +23,7 @@ const (
 	renewPause   = 50 * time.Millisecond
 	// maxRenewed is the maximum number of leases in one message.
 	maxRenewed = 4096
-	// maxLateWait is the time after a renewal's timeout for which its stream stays open.
+	// maxLateWait is the time after a renewal's timeout for which its response is still awaited.
 	maxLateWait = 2 * time.Second
 	// fewReports is the number of health reports that cannot have made a renewal late.
 	fewReports = 64
