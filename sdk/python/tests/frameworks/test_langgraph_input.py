@@ -179,8 +179,14 @@ def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:
     )
     for user in ("anna", "bob"):
         echo(secret).invoke({"messages": ["hello"]}, at(f"of {user}", user=user))
-    labels = {key for agent in saver.hawser.agents(saver._prefix) for key in agent.version.labels}
-    assert labels == {"checkpoint", "step", "source", "status", "request"}
+    ids = {each.checkpoint["id"] for each in secret.list(None)}
+    agents = [*saver.hawser.agents(saver._prefix)]
+    assert len(agents) == 2
+    for agent in agents:
+        labels = dict(agent.version.labels)
+        # Whether a checkpoint carries its parent's writes depends on timing.
+        assert labels.pop("carries", labels["checkpoint"]) in ids
+        assert labels.keys() == {"checkpoint", "step", "source", "status", "request"}
     assert list(secret.threads(filter={"user": "bob"})) == ["of bob"]
     assert len(list(secret.list(None, filter={"user": "bob"}))) == 3
 
