@@ -24,8 +24,8 @@ def test_a_draining_server_releases_its_clients_and_logs_no_error(hawser, tmp_pa
         until(lambda: "Shutting down" in server.log.read_text())
         created = server.http.post("/threads", json={})
         assert created.headers["connection"] == "close"
-        deleted = server.http.delete(f"/threads/{created.json()['thread_id']}")
-        assert (deleted.status_code, deleted.headers["connection"]) == (204, "close")
+        stored = server.http.put("/store/items", json={"namespace": ["a"], "key": "b", "value": {}})
+        assert (stored.status_code, stored.headers["connection"]) == (204, "close")
 
         with server.http.stream("GET", f"/threads/{before.json()['thread_id']}/stream") as stream:
             assert "connection" not in stream.headers
