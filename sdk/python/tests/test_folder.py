@@ -50,11 +50,18 @@ def is_listening(node):
         return probe.connect_ex(("127.0.0.1", int(node["hold"].split(":")[1]))) == 0
 
 
+def has_exited(pid):
+    """Report whether all threads of a process have ended, which closes all its sockets."""
+    found = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, check=False)
+    state = found.stdout.strip()
+    return not state or (state.startswith(b"Z") and b"l" not in state)
+
+
 def kill_node(folder):
     node = address(folder)
     if is_listening(node):
         os.kill(node["pid"], signal.SIGKILL)
-    until(lambda: not is_listening(node))
+        until(lambda: has_exited(node["pid"]))
     return node
 
 
