@@ -82,20 +82,26 @@ type DueClaim struct {
 // An agent is due if it has no owner, and its wake time has come, it has an unread message, or its
 // last claim expired. hawser.LabelQueue and the related labels describe the details.
 //
-// If the call fails or ctx ends, the cluster may have granted claims. Those claims expire after the
-// TTL. Below feature level 4, the error matches hawser.ErrUnavailable.
+// If the call fails, the cluster may have granted claims. Those claims expire after the TTL. If ctx
+// ends, the client tries to release them in the background, and [Client.Close] waits for that.
+// Below feature level 4, the error matches hawser.ErrUnavailable.
 func (c *Client) ClaimDue(ctx context.Context, r DueRequest) ([]DueClaim, error) {
 	req, err := c.dueRequest(r)
 	if err != nil {
 		return nil, err
 	}
+	wasSent := false
 	for end := time.Now().Add(r.Wait); ; sleepJitter(ctx) {
 		req.Wait = durationpb.New(max(time.Until(end), 0))
 		messages, sent, err := c.askDue(ctx, req)
+		wasSent = wasSent || sent != 0
 		switch {
 		case err == nil:
 			return c.adoptDue(messages[1:], sent, req.GetTtl().AsDuration())
 		case ctx.Err() != nil:
+			if wasSent {
+				c.background(func(ctx context.Context) error { return c.releaseUndelivered(ctx, req) })
+			}
 			return nil, waitEnded("claim due", r.Prefix, context.Cause(ctx))
 		case len(messages) == 0 || !isRetryable(err) || time.Since(end) > c.cfg.RequestTimeout:
 			return nil, err // if the stream delivered no message, askDue has already retried the request for as long as it may

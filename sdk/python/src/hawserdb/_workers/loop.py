@@ -76,7 +76,7 @@ class ClaimLoop:
                 if self._add(grant):
                     start(grant)
                 else:
-                    grant.release()
+                    _return_unused(grant)
 
     def _await_offer(self, offer: Callable[[], Offer | None]) -> Offer | None:
         with self.changed:
@@ -136,6 +136,13 @@ class ClaimLoop:
             return self.changed.wait_for(
                 lambda: not self.running, min(max(timeout, 0), threading.TIMEOUT_MAX)
             )
+
+
+def _return_unused(grant: Grant) -> None:
+    """Release an agent whose work has not begun, and leave it due."""
+    if grant.reason == "expired":  # the new claim has removed that reason
+        postpone(grant.own, 0)
+    grant.release()
 
 
 def unless_quarantined(grants: Sequence[Grant]) -> Iterator[Grant]:

@@ -45,6 +45,8 @@ MAX_CLAIMS = 64  # agents per call
 MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
 PAUSE = 1.0  # seconds before a failed call is repeated
 RECHECK = 30.0  # seconds after which a cluster without definitions of limits is asked again
+# The timeout of the call that finds undelivered claims. A silent node delays a stop by this time.
+UNDELIVERED_TIMEOUT = 1.0
 
 
 @dataclass(frozen=True)
@@ -179,20 +181,21 @@ class Claimer:
     ) -> list[Grant]:
         """Claim up to ``count`` due agents, and wait if none is due.
 
-        The caller must release each, also after a stop. The list is empty after the wait, an
-        interruption or an outage. An outage, and a cluster that is too old, are logged once. Errors
-        that no retry can fix, such as a missing permission, are raised. With ``agent``, the call
-        claims only that agent, and waits only for its limit. It then raises all errors.
+        The caller must release each, also after a stop. The list is empty after the wait or an
+        outage. An outage, and a cluster that is too old, are logged once. Errors that no retry can
+        fix, such as a missing permission, are raised. With ``agent``, the call claims only that
+        agent, and waits only for its limit. It then raises all errors.
         """
         interrupt = self._interrupt
         queues = [{**vars(topic)} for topic in topics]
         for queue in queues:
             if not (queue["limit_definition"] and now() >= self._recheck_at):
                 del queue["limit_definition"]
+        leases = secrets.token_bytes(16 * min(count, MAX_CLAIMS)).hex(" ", 16).split()
         request = {
             "prefix": self._prefix,
             "serve": self._serve,
-            "leases": secrets.token_bytes(16 * min(count, MAX_CLAIMS)).hex(" ", 16).split(),
+            "leases": leases,
             "ttl_ms": int(1000 * self._ttl),
             "wait_ms": int(1000 * wait),
             "instance": self._db.instance,
@@ -210,14 +213,15 @@ class Claimer:
                 interrupt=interrupt,
             ).json()
         except HawserError as error:
-            if agent and not interrupt.fired.is_set():
+            if interrupt.fired.is_set():
+                return self._undelivered(leases)
+            if agent:
                 raise
             if error.code == "invalid" and any("limit_definition" in queue for queue in queues):
                 # Nodes of 0.3.0 reject the field.
                 self._recheck_at = now() + RECHECK
                 return self.claim(count, topics, wait, agent=agent)
-            if not interrupt.fired.is_set():
-                self._handle(error)
+            self._handle(error)
             return []
         finally:
             if interrupt.fired.is_set():
@@ -228,6 +232,35 @@ class Claimer:
         self._db._clock.observe(answer.get("time_ms"), since)
         if not self.accepted.done():
             self.accepted.set_result(None)
+        return [Grant(self._db, found, self._ttl, since) for found in answer.get("claims") or ()]
+
+    def _undelivered(self, leases: Sequence[str]) -> list[Grant]:
+        """Return the claims of an interrupted call, which would otherwise last until they expire.
+
+        A repeat with the same leases ends that call at the leader, and returns its claims. The
+        repeat names a topic that no agent has, so that it gets no others.
+        """
+        if self._db._transport.would_start_node():
+            return []
+        request = {
+            "prefix": self._prefix,
+            "leases": leases,
+            "ttl_ms": int(1000 * self._ttl),
+            "instance": self._db.instance,
+            "queues": [{"topic": leases[0]}],
+        }
+        since = now()
+        try:
+            answer = self._db.call(
+                "POST",
+                "queues/claim",
+                body=json.dumps(request).encode(),
+                timeout=UNDELIVERED_TIMEOUT,
+                retries=False,
+            ).json()
+        except HawserError as error:
+            log.debug("cannot ask for undelivered claims under %r: %s", self._prefix, error)
+            return []
         return [Grant(self._db, found, self._ttl, since) for found in answer.get("claims") or ()]
 
     def interrupt(self) -> None:
