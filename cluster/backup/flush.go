@@ -40,8 +40,13 @@ func (s *Schedule) FlushIncrement() (isPending bool) {
 	if err != nil || !unsaved.exists(s.tip.Position) {
 		return false
 	}
-	if s.awaitsArchiveLocked() && !s.retryPollLocked() {
-		return false
+	if s.awaitsArchiveLocked() {
+		if !s.retryPollLocked() {
+			return false
+		}
+		if s.incrementErr != nil { // a retry would fail again until the archive exists
+			return true
+		}
 	}
 	if !s.forgetIncrementErrorLocked() {
 		return false

@@ -6,6 +6,7 @@ package backup_test
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/backup"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -145,5 +148,73 @@ func (each stop) check(t *testing.T) {
 	}
 	if started := archives.Load() - before; started > 0 {
 		t.Errorf("the flush has started %d archives", started)
+	}
+}
+
+// Claim: if no increment can follow the last backup, the flush retries the failed archive, which is the
+// only way to save the last change.
+func TestFlushIncrement_RetriesArchiveAfterEndedChain(t *testing.T) {
+	for name, each := range map[string]struct {
+		increments  uint64
+		isForgotten bool
+	}{
+		"the chain has its max length":       {increments: backupstore.MaxChain},
+		"the node has forgotten the changes": {isForgotten: true},
+	} {
+		latest := snapshot.Position{Offset: archived.Offset + each.increments + 1, Time: archived.Time}
+		complete := archiveOf(snapshot.Header{Generation: 1, Revision: 22, CreatedAt: time.Unix(1, 0), Position: latest})
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, names := filled(1, time.Hour)
+				s.files[names[0]].Buffer = *bytes.NewBuffer(continuable)
+				s.quota = 0
+				addIncrements(t, s, each.increments)
+				var hasSpace atomic.Bool
+				n := start(s, 0, 0, withOneChange, func(cfg *backup.Config) {
+					cfg.Unsaved = func(snapshot.Position) (backup.Unsaved, error) { return backup.Unsaved{Position: latest}, nil }
+					if each.isForgotten {
+						cfg.WriteIncrement = func(context.Context, snapshot.Position, time.Time, bool, backup.CreateIncrement) error { return nil }
+					}
+					cfg.Write = func(_ context.Context, out io.Writer, _ time.Time) error {
+						if !hasSpace.Load() {
+							return errFull
+						}
+						time.Sleep(200 * time.Millisecond) // the flush must wait for this write
+						_, err := out.Write(complete)
+						return err
+					}
+				})
+				defer n.Close()
+				time.Sleep(10 * time.Second)
+				if status := n.Status(); !errors.Is(status.Err, errFull) {
+					t.Fatalf("no archive has failed: %+v", status)
+				}
+				hasSpace.Store(true)
+				if flushFor(n.FlushIncrement) || n.Status().Written != 1 {
+					t.Errorf("%+v", n.Status())
+				}
+			})
+		})
+	}
+}
+
+// addIncrements continues the archive continuable with empty increments.
+func addIncrements(t *testing.T, s *memLocation, count uint64) {
+	t.Helper()
+	h := increment.Header{Generation: 1, Revision: 21, To: archived, CreatedAt: time.Now().Add(-time.Minute)}
+	_, _ = hex.Decode(h.ClusterID[:], []byte(cluster))
+	for range count {
+		h.From = h.To
+		h.To.Offset++
+		err := backupstore.Write(t.Context(), s, backupstore.IncrementOf(h).Name, nil, func(out io.Writer) error {
+			w, err := increment.NewWriter(out, h)
+			if err != nil {
+				return err
+			}
+			return w.Close()
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }
