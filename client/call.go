@@ -41,6 +41,8 @@ type call struct {
 	// aboutNode is set if the call asks about the responding node itself. Such a node need not
 	// belong to a cluster yet.
 	aboutNode bool
+	// needsConnection is set if the call ends as soon as the client has no open connection.
+	needsConnection bool
 	// risk describes what the call may create. The client delays such calls until it is sure that
 	// it is connected to the right cluster; see [unconfirmedCluster].
 	risk creationRisk

@@ -83,7 +83,8 @@ type DueClaim struct {
 // last claim expired. hawser.LabelQueue and the related labels describe the details.
 //
 // If the call fails, the cluster may have granted claims. Those claims expire after the TTL. If ctx
-// ends, the client tries to release them in the background, and [Client.Close] waits for that.
+// ends, the client tries to release them in the background. To let it finish, call [Client.Close]
+// only after ClaimDue has returned.
 // Below feature level 4, the error matches hawser.ErrUnavailable.
 func (c *Client) ClaimDue(ctx context.Context, r DueRequest) ([]DueClaim, error) {
 	req, err := c.dueRequest(r)
@@ -93,7 +94,7 @@ func (c *Client) ClaimDue(ctx context.Context, r DueRequest) ([]DueClaim, error)
 	wasSent := false
 	for end := time.Now().Add(r.Wait); ; sleepJitter(ctx) {
 		req.Wait = durationpb.New(max(time.Until(end), 0))
-		messages, sent, err := c.askDue(ctx, req)
+		messages, sent, err := askDue(ctx, c.dueCall(req), req)
 		wasSent = wasSent || sent != 0
 		switch {
 		case err == nil:
@@ -137,10 +138,14 @@ func (c *Client) dueRequest(r DueRequest) (*hawserv1.ClaimDueRequest, error) {
 	return req, nil
 }
 
-// askDue returns the messages of one ClaimDue stream, and the time at which its request was sent.
-func (c *Client) askDue(ctx context.Context, req *hawserv1.ClaimDueRequest) (messages []*hawserv1.ClaimDueResponse, sent time.Duration, err error) {
+func (c *Client) dueCall(req *hawserv1.ClaimDueRequest) *call {
 	cl := c.read("claim due", req.GetPrefix(), readOptions{}) // a retry is harmless, because the claims in a lost response expire
 	cl.risk.creates = req.GetServe()
+	return cl
+}
+
+// askDue returns the messages of one ClaimDue stream, and the time at which its request was sent.
+func askDue(ctx context.Context, cl *call, req *hawserv1.ClaimDueRequest) (messages []*hawserv1.ClaimDueResponse, sent time.Duration, err error) {
 	open := func(ctx context.Context, req *hawserv1.ClaimDueRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[hawserv1.ClaimDueResponse], error) {
 		sent = bootNow()
 		return hawserv1.NewQueuesClient(cl).ClaimDue(ctx, req, opts...)

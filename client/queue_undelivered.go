@@ -17,10 +17,13 @@ import (
 // with the same leases ends that call at the leader, and returns its claims. The repeat names a
 // topic that no agent has, so that it gets no others.
 func (c *Client) releaseUndelivered(ctx context.Context, canceled *hawserv1.ClaimDueRequest) error {
-	messages, _, err := c.askDue(ctx, &hawserv1.ClaimDueRequest{
+	repeat := &hawserv1.ClaimDueRequest{
 		Namespace: canceled.GetNamespace(), Prefix: canceled.GetPrefix(), Instance: canceled.GetInstance(),
 		Leases: canceled.GetLeases(), Ttl: canceled.GetTtl(), Topics: []*hawserv1.Topic{{Name: rand.Text()}},
-	})
+	}
+	cl := c.dueCall(repeat)
+	cl.needsConnection = true // a stop neither waits for a dead cluster, nor starts a folder's node again
+	messages, _, err := askDue(ctx, cl, repeat)
 	for _, resp := range messages {
 		claims, generation := resp.GetClaims(), resp.GetHeader().GetGeneration()
 		release := func(i int) error { return c.releaseUnused(ctx, claims[i], generation) }

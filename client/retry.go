@@ -28,7 +28,7 @@ import (
 //
 //	state     method  when                                             next
 //	queued    queue   the window has capacity                          checking
-//	                  the budget ends                                  ended
+//	                  the budget ends, or a needed connection is gone  ended
 //	checking  check   the cluster is known, and the call is allowed    sending
 //	                  otherwise                                        failed
 //	sending   send    the call succeeds, or the client is closed       ended
@@ -147,6 +147,9 @@ func (cl *call) do(ctx context.Context, f sendFunc) error {
 // queue waits until the client's congestion window has room for the call. Calls that are large or
 // not throttled do not wait.
 func (cl *call) queue(ctx context.Context) callState {
+	if cl.needsConnection && len(cl.conn.router.connected()) == 0 {
+		return callEnded
+	}
 	err := ctx.Err()
 	if err == nil && cl.throttled && cl.bytes <= record.MaxInline {
 		cl.permit, err = cl.window().acquire(ctx, cl.bytes)

@@ -84,6 +84,22 @@ func TestClaimDue_CanceledCallLeavesNoClaim(t *testing.T) {
 	})
 }
 
+// Claim: a worker that has lost all its connections stops at once, and opens none to release claims.
+// A new connection would start a folder's node again.
+func TestClaimDue_CanceledCallOpensNoConnection(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := startWithQueues(t)
+		worker := distantClient(t, c.Endpoint(0))
+		const stop = 5 * time.Second
+		defer time.AfterFunc(stop/2, func() { c.Kill(0) }).Stop()
+		began := time.Now()
+		stopWorkerAfter(t, worker, client.DueRequest{Prefix: "chat", Max: 1, Wait: time.Minute}, stop)
+		if delay := time.Since(began) - stop; delay != 0 {
+			t.Errorf("the stop took %s", delay)
+		}
+	})
+}
+
 // expireClaim makes an agent due only because its claim has expired.
 func expireClaim(t *testing.T, c *hawsertest.Cluster, prefix, name string) {
 	t.Helper()

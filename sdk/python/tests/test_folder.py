@@ -23,6 +23,7 @@ from wait import until
 
 import hawserdb
 from hawserdb import AsyncHawser, Hawser, HawserError, Invalid, dev
+from hawserdb._workers.queue import Claimer
 
 NAME = "my ágents, 100% #1"
 URL = f"file:{NAME}"
@@ -248,3 +249,12 @@ def test_close_does_not_start_a_node_to_end_its_session(folder):
         db.agent("a").send("one", create=True)
         killed = kill_node(folder)
     assert address(folder) == killed
+
+
+def test_a_worker_that_stops_after_close_does_not_recreate_the_folder(folder):
+    with Hawser() as db:
+        db.agent("a").save(1)
+        claimer = Claimer(db, "jobs", 60)
+    folder.rename("moved")
+    assert claimer._undelivered(["0" * 32]) == []
+    assert not folder.exists()

@@ -133,10 +133,10 @@ class Folder:
                 self._existing = True
         return node
 
-    def has_stopped(self) -> bool:
-        """Report whether the node that this handle last used no longer serves the folder."""
+    def holds_node(self) -> bool:
+        """Report whether this handle is open, and its node still serves the folder."""
         node = self._node
-        return node is not None and not node.is_current()
+        return node is not None and node.is_current()
 
     def close(self) -> None:
         """Stop keeping the node running, unless other clients of this process use it."""

@@ -189,8 +189,8 @@ class Transport:
         readers[weakref.WeakMethod(close, lambda method: readers.pop(method, None))] = os.getpid()
 
     def would_start_node(self) -> bool:
-        """Report whether a call would start a folder's node again, because it has stopped."""
-        return self._folder is not None and self._folder.has_stopped()
+        """Report whether a call could start a folder's node, because the client holds none."""
+        return self._folder is not None and not self._folder.holds_node()
 
     def disconnect(self) -> None:
         """Close the idle connections, and stop keeping a folder's node running."""
