@@ -51,7 +51,8 @@ class Relay:
         self.on_request: Callable[[], object] = lambda: None
         self.lost = 0  # the number of dropped responses
         self.role: str | None = None  # replaces the node's Raft-Role; "" removes it
-        relay, target = self, urlsplit(node).netloc
+        self.node = node  # the URL to which the next request goes
+        relay = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -75,6 +76,7 @@ class Relay:
                     return self.answer(200, {"Content-Type": "text/event-stream"}, b"")
                 if isinstance(fault, bytes):
                     return self.answer(429, {"Content-Type": "application/problem+json"}, fault)
+                target = urlsplit(relay.node).netloc
                 node = http.client.HTTPConnection(target, timeout=60)
                 try:
                     node.request(

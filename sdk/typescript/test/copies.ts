@@ -12,15 +12,18 @@ import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Server } from "../src/testing.js";
 
-async function restore(hawser: Server, flag: string, name: string, to: string): Promise<void> {
+/** Runs `hawser snapshot` against a test's cluster. */
+export async function snapshot(hawser: Server, ...args: string[]): Promise<void> {
   const { hostname, port } = new URL(hawser.url);
   const flags = ["--endpoints", `${hostname}:${Number(port) - 60}`, "--timeout", "60s"];
-  const snapshot = (...args: string[]) =>
-    promisify(execFile)(process.env.HAWSER_BINARY || "hawser", ["snapshot", ...args, ...flags]);
+  await promisify(execFile)(process.env.HAWSER_BINARY || "hawser", ["snapshot", ...args, ...flags]);
+}
+
+async function restore(hawser: Server, flag: string, name: string, to: string): Promise<void> {
   const folder = await mkdtemp(`${tmpdir()}/hawser-`);
   try {
-    await snapshot("save", `${folder}/archive`, "--prefix", name);
-    await snapshot("restore", `${folder}/archive`, flag, name, "--as", to, "--yes");
+    await snapshot(hawser, "save", `${folder}/archive`, "--prefix", name);
+    await snapshot(hawser, "restore", `${folder}/archive`, flag, name, "--as", to, "--yes");
   } finally {
     await rm(folder, { recursive: true });
   }

@@ -8,6 +8,8 @@ import type { AddressInfo } from "node:net";
 /** A proxy between a client and a node that can drop and replace responses. */
 export interface Relay extends AsyncDisposable {
   readonly url: string;
+  /** The URL to which the next request goes. */
+  node: string;
   /**
    * The faults for the next requests. `lose` executes a request and closes the connection without a
    * response. `hang` executes a request, sends no response, and hides the client's disconnect from the
@@ -41,8 +43,8 @@ export async function relayTo(node: string): Promise<Relay> {
       answer.writeHead(status as number, { "Content-Type": type }).end(body);
       return;
     }
-    const headers = { ...incoming.headers, host: new URL(node).host };
-    const onward = request(node + incoming.url, { method: incoming.method ?? "GET", headers }, (found) => {
+    const headers = { ...incoming.headers, host: new URL(relay.node).host };
+    const onward = request(relay.node + incoming.url, { method: incoming.method ?? "GET", headers }, (found) => {
       if (found.headers["omitted-body-size"]) relay.omitted++;
       if (relay.role) found.headers["raft-role"] = relay.role;
       if (fault === "lose") {
@@ -59,6 +61,7 @@ export async function relayTo(node: string): Promise<Relay> {
   await once(server, "listening");
   const relay: Relay = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    node,
     faults: [],
     requests,
     lost: 0,

@@ -602,7 +602,7 @@ export class Runner<S> {
       } catch (error) {
         turn.voter = undefined;
         this.#check(own); // throw if the claim was lost, which may be what caused the error
-        if (hasCode(error, "fenced") && !(await isConfirmed(own))) throw new OwnershipMoved(error.detail);
+        if (hasCode(error, "fenced", "wrong_generation") && !(await isConfirmed(own))) throw new OwnershipMoved(error.detail);
         turn.hasFailed = true;
         own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
         await turn.output.reset();

@@ -286,7 +286,7 @@ export class Voter {
       try {
         if (isFirst || (await this.#pollRequests(await this.#awaitPoll())).turn) await this.#voteRound();
       } catch (error) {
-        if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
+        if (hasCode(error, "ownership_lost", "lease_expired", "fenced", "wrong_generation")) own.hold.lose(error.detail);
         else if (!isTransient(error)) this.#failure = error;
         else {
           this.#run.log(`will retry voting shortly: ${scrub(String(error))}`);

@@ -23,6 +23,7 @@ from .._base.errors import (
     NotFound,
     OwnershipLost,
     VersionGone,
+    rejects_fence,
 )
 from .._base.errors import Done as Done
 from .._base.jitter import with_jitter
@@ -629,7 +630,7 @@ class Runner(Generic[S]):
                     done = await self._run_step(turn)
             except Exception as error:
                 self._check(own)  # the loss of the claim may have caused the error
-                if isinstance(error, Fenced) and not _is_confirmed(own.hold):
+                if rejects_fence(error) and not _is_confirmed(own.hold):
                     raise _Moved(error.detail) from error
                 turn._has_failed = True
                 turn._stream.reset()

@@ -19,13 +19,13 @@ from typing import TYPE_CHECKING, Any
 from .._base.errors import (
     Conflict,
     Corrupt,
-    Fenced,
     HawserError,
     Invalid,
     NotFound,
     OutcomeUnknown,
     OwnershipLost,
     VoteNo,
+    rejects_fence,
 )
 from .._base.monotonic import now
 from .._base.scrub import scrub
@@ -313,10 +313,10 @@ class Voter:
             try:
                 if is_first or (await self._poll_requests(await self._await_poll())).get("turn"):
                     await self._vote_round()
-            except (OwnershipLost, Fenced) as lost:
-                own.hold._lose(lost.detail)
-                return
             except Exception as error:
+                if isinstance(error, OwnershipLost) or rejects_fence(error):
+                    own.hold._lose(error.detail)
+                    return
                 if not is_transient(error):
                     self._failure = error
                     return

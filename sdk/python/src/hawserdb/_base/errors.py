@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, TypeGuard
 
 from . import old_texts
 from .version import Version
@@ -239,6 +239,15 @@ _BY_CODE: dict[str, type[HawserError]] = {
     )
 }
 _BY_CODE["lease_expired"] = OwnershipLost
+
+
+def rejects_fence(error: BaseException) -> TypeGuard[HawserError]:
+    """Report whether a node has rejected the claim under which a call was made.
+
+    The agent has another owner, or the cluster was restored. A call can learn that before the
+    claim's next renewal does.
+    """
+    return isinstance(error, HawserError) and error.code in ("fenced", "wrong_generation")
 
 
 def from_problem(problem: Mapping[str, Any]) -> HawserError:

@@ -17,7 +17,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from .._base.errors import Fenced, HawserError, Invalid, TooLarge
+from .._base.errors import HawserError, Invalid, TooLarge, rejects_fence
 from .._base.monotonic import now
 from .._codec import state as _state
 from .._tasks.scheduler import blocking
@@ -358,9 +358,8 @@ class StreamWriter:
                     "POST", "streams/" + agent.name, headers=headers, body=body
                 )
             except HawserError as error:
-                is_lost = isinstance(error, Fenced) or error.code == "wrong_generation"
                 hold = getattr(agent, "hold", None)
-                if is_lost and hold:
+                if hold and rejects_fence(error):
                     # The next attempt raises OwnershipLost, unless the agent is claimed again.
                     hold._lose(error.detail)
                 elif error.retry == "never" or error.code == "unimplemented" or now() >= end:

@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import wait
 
-from ..._base.errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
+from ..._base.errors import Busy, Conflict, HawserError, OwnershipLost, rejects_fence
 from ..._base.jitter import with_jitter
 from ..._base.monotonic import now
 from ..._base.version import Version
@@ -151,13 +151,14 @@ class Claim:
                     return
                 if self.own.hold.left > 0:
                     return
-            except (Fenced, OwnershipLost, Conflict):
-                is_fenced = True
             except HawserError as error:
                 is_permanent = error.retry == "never" and error.code not in ("storage_full", "busy")
-                if is_permanent or now() >= began + self.linger:
+                if isinstance(error, OwnershipLost | Conflict) or rejects_fence(error):
+                    is_fenced = True
+                elif is_permanent or now() >= began + self.linger:
                     raise
-                log.warning("cannot save run %r, retrying shortly: %s", self.own.name, error)
+                else:
+                    log.warning("cannot save run %r, retrying shortly: %s", self.own.name, error)
             wait([self.over], with_jitter(pause))
             pause = min(2 * pause, MAX_PAUSE)
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")

@@ -13,7 +13,7 @@ import concurrent.futures
 import threading
 from typing import Final
 
-from ..._base.errors import Fenced, HawserError, OwnershipLost
+from ..._base.errors import HawserError, OwnershipLost, rejects_fence
 from ..._engine.state import RunState
 from ..._workers import queue as _queue
 from ..._workers.queue import ADMITTED, CONCURRENCY, DEFINITION, LIMIT, OUTDATED, RATE, Grant
@@ -111,7 +111,7 @@ class Starts:
         try:
             is_granted, seconds = _queue.admit(claim.own, PREFIX[:-1], self._rate) or (True, 0)
         except HawserError as error:
-            if not isinstance(error, Fenced | OwnershipLost) and error.code != "wrong_generation":
+            if not (isinstance(error, OwnershipLost) or rejects_fence(error)):
                 raise
             # This process has lost ownership of the run. By the returned time, it has either
             # regained ownership or stopped the execution.
