@@ -33,11 +33,17 @@ class Disaster:
     def __init__(self, old, new, relay, db, archive):
         self.old, self.new, self.relay, self.db, self.archive = old, new, relay, db, archive
 
+    def restore(self):
+        snapshot(self.old, "save", self.archive)
+        snapshot(self.new, "restore", self.archive, "--continues", "archive")
+
+    def switch(self):
+        self.relay.node = self.new.url
+
     def strike_once(self):
         if self.relay.node == self.old.url:
-            snapshot(self.old, "save", self.archive)
-            snapshot(self.new, "restore", self.archive, "--continues", "archive")
-            self.relay.node = self.new.url
+            self.restore()
+            self.switch()
 
 
 @pytest.fixture
@@ -97,11 +103,17 @@ def test_a_vote_between_steps_reveals_the_restore(disaster):
     assert disaster.relay.node == disaster.new.url
 
 
+def await_slow_step(server):
+    """Wait for the save that reports a slow step. No other save follows until the step ends."""
+    until(lambda: "step" in server.agent("runs/order-1").show().version.labels)
+
+
 def test_the_save_of_a_durable_step_reveals_the_restore(disaster):
     calls = []
 
     def pay():
         calls.append("pay")
+        await_slow_step(disaster.old)
         disaster.strike_once()
         return "paid"
 
@@ -112,3 +124,28 @@ def test_the_save_of_a_durable_step_reveals_the_restore(disaster):
     assert order.run("order-1", hawser=disaster.db, ttl=TTL) == "paid"
     assert calls == ["pay"]
     assert durable.result("order-1", hawser=disaster.new) == "paid"
+
+
+def test_a_run_that_was_cancelled_in_the_restored_cluster_stays_cancelled(disaster):
+    calls = []
+    old, new = disaster.old.agent("runs/order-1"), disaster.new.agent("runs/order-1")
+
+    def reserve():
+        await_slow_step(disaster.old)
+        disaster.restore()
+        durable.cancel("order-1", hawser=disaster.new)
+        disaster.relay.on_request = switch_at_equal_numbers
+
+    def switch_at_equal_numbers():
+        if old.show().head == new.show().head:
+            disaster.switch()
+
+    @durable.workflow
+    def order(run):
+        run.step("reserve", reserve)
+        run.step("pack", lambda: None)
+        run.step("charge", calls.append, "charge")
+
+    with pytest.raises(durable.RunCancelled):
+        order.run("order-1", hawser=disaster.db, ttl=TTL)
+    assert not calls

@@ -47,7 +47,8 @@ class Claim:
         self.hawser = client_of(own._db)
         self.own = own
         own._saves_often = True
-        self.tags: Sequence[str] = (own.hold._grant.get("version") or {}).get("tags", ())
+        granted = own.hold._grant.get("version") or {}
+        self.tags: Sequence[str] = granted.get("tags", ())
         """The run's tags, which its children inherit."""
         self.over = Latch()
         """Done when this process has given up the run."""
@@ -77,6 +78,7 @@ class Claim:
         self._labels: Mapping[str, str] | None = None  # the labels of the last save
         self._lock = threading.Lock()  # allows only one save or new claim at a time
         self._sent = ""  # the SHA-256 of the last state that was sent
+        self._saved: str = granted.get("sha256", "")  # the SHA-256 of the state at own.head
         self._appender = Appender()
         self._due = math.inf
 
@@ -99,7 +101,7 @@ class Claim:
             ends_lease = is_last and self.can_end_lease
             own._claim_headers = {"Hawser-End-Lease": own.hold.lease} if ends_lease else {}
             self._retry(data, labels, messages)
-            self.proved_at, self._labels = sent_at, labels
+            self.proved_at, self._labels, self._saved = sent_at, labels, self._sent
         if ends_lease:
             # Note that the save has ended this lease, so that it is not released twice. If the save
             # had to claim the run again, it got a new lease, which close releases.
@@ -221,7 +223,7 @@ class Claim:
             if not self._is_untouched(Version.of(version) if version else None):
                 self._keep_slot()
                 return self.close()
-            self.own = Owned(old._db, hold)
+            self.own, self._saved = Owned(old._db, hold), hold._grant["version"]["sha256"]
             self.own._saves_often = True
             self.limit(self._due)
             self.running.unmark()
@@ -233,8 +235,12 @@ class Claim:
         self.running.mark(self.own, granted if self._labels is None else self._labels, self._due)
 
     def _is_untouched(self, newest: Version | None) -> bool:
-        """Report whether the newest version is this process's last save, confirmed or not."""
+        """Report whether the newest version is this process's last save, confirmed or not.
+
+        The number is no proof, because a cluster that was restored from an older archive reuses it.
+        """
         head = self.own.head
         return newest is not None and (
-            newest.number == head or (newest.parent, newest.sha256) == (head, self._sent)
+            (newest.number, newest.sha256) == (head, self._saved)
+            or (newest.parent, newest.sha256) == (head, self._sent)
         )
