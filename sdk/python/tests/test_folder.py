@@ -51,6 +51,13 @@ def is_listening(node):
         return probe.connect_ex(("127.0.0.1", int(node["hold"].split(":")[1]))) == 0
 
 
+def has_node(folder):
+    try:
+        return is_listening(address(folder))
+    except FileNotFoundError:  # a start removes the old address before it publishes the new one
+        return False
+
+
 def has_exited(pid):
     """Report whether all threads of a process have ended, which closes all its sockets."""
     found = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, check=False)
@@ -141,7 +148,7 @@ with hawserdb.Hawser().agent("a").claim(ttl=12) as own:
     with program(code) as owner:
         assert owner.stdout.readline() == "blocks\n"
         kill_node(folder)
-        until(lambda: is_listening(address(folder)) if (folder / "address").exists() else False)
+        until(lambda: has_node(folder))
         assert owner.communicate("x")[0] == "1\n"
 
 
