@@ -116,7 +116,7 @@ console: ## check the web console, and test it in Chromium
 
 docs: ## build the manual's site into dist/site (needs Python and Node.js)
 	cd tools/site && npm ci --no-audit --no-fund
-	@source scripts/lib/python.sh; tools=$$(environment '$(PYTHON_DIR)' "$$newest_python" tools/site/requirements.txt); \
+	@source scripts/lib/python.sh; tools=$$(environment '$(PYTHON_DIR)' "$$project_python" tools/site/requirements.txt); \
 	cd tools/site; "$$tools/bin/python" -B build.py
 
 suite: ## run the suite NAME, which is one step of check, full or explore; without NAME, list the suites

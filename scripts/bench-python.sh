@@ -18,12 +18,12 @@ for name in $names; do
 	grep -qxF "$name" <<<"$all" || { echo "there is no benchmark $name; choose from: ${all//$'\n'/ }" >&2 && exit 2; }
 done
 
-tools=$(environment "$1" "$newest_python" bench/requirements.txt)
+tools=$(environment "$1" "$project_python" bench/requirements.txt)
 for name in ${names:-$all}; do
 	if [ "$name" = states ]; then # It has a TypeScript client.
 		(cd ../typescript && bash ../../scripts/install-npm-packages.sh && npm run prepack)
 	elif [[ $name == langgraph_server || $name == langgraph_load ]]; then
-		AEGRA_PYTHON=$(environment "$1" "$newest_python" bench/requirements-aegra.txt)/bin/python
+		AEGRA_PYTHON=$(environment "$1" "$project_python" bench/requirements-aegra.txt)/bin/python
 		export AEGRA_PYTHON
 	fi
 	"$tools/bin/python" "bench/$name.py"

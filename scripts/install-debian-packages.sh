@@ -28,11 +28,9 @@ command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/
 want chromium chromium
 want certutil libnss3-tools
 want openssl openssl
-# The Python package is tested with what is installed; the system's own is enough.
-python3 -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 10))' 2>/dev/null || missing+=(python3 python3-venv)
-# The TypeScript package needs Node.js 20; Debian's may be older.
-if ! node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null; then
-	echo "Node.js 20 or newer is missing, with npm: https://nodejs.org/en/download" >&2
+# Debian's Node.js is too old, and so is its Python, which scripts/lib/python.sh checks.
+if ! node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null; then
+	echo "Node.js 26 or newer is missing, with npm: https://nodejs.org/en/download" >&2
 	exit 1
 fi
 # Modules are fetched over TLS.

@@ -10,7 +10,7 @@ export PYTHONPATH=src
 unset PYTHONDONTWRITEBYTECODE
 
 source ../../scripts/lib/python.sh
-tools=$(environment "$1" "$newest_python" requirements-dev.txt tests/frameworks/requirements.txt)
+tools=$(environment "$1" "$project_python" requirements-dev.txt tests/frameworks/requirements.txt)
 PATH=$tools/bin:$PATH
 
 ruff check --no-cache . ../../tests

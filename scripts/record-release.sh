@@ -7,7 +7,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/lib/python.sh
-source scripts/lib/nodejs.sh
 
 commit=$(git rev-parse --short=8 HEAD)
 if [ -n "$(git status --porcelain)" ]; then
@@ -16,7 +15,7 @@ if [ -n "$(git status --porcelain)" ]; then
 fi
 "${GO:-go}" test -count=1 -run '^TestReleased_' ./internal/testutil/repotest ./cmd/hawser ./fsm ./gateway -args -released.write="$commit"
 
-python=$(environment "$1" "$newest_python" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt)
+python=$(environment "$1" "$project_python" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt)
 PYTHONPATH=sdk/python/src "$python/bin/python" -B sdk/python/tests/released.py "$commit"
 
 built=$(mktemp -d)
@@ -27,7 +26,6 @@ for recorder in journals.record journals.series agent_recording.record server_re
 	PYTHONPATH=$PWD/sdk/python/src:sdk/python/tests:sdk/python/tests/frameworks "$python/bin/python" -B -m $recorder "internal/testutil/compat/testdata/$commit"
 done
 
-use_node "$1" "$NEWEST_NODE"
 for package in sdk/typescript sdk/typescript-*; do
 	(cd "$package" && bash ../../scripts/install-npm-packages.sh && npm run prepack && node ../typescript/dist/test/released.js "$commit")
 done

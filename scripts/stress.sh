@@ -44,7 +44,7 @@ use_hawser() {
 
 use_python() { # REQUIREMENTS...: paths from sdk/python
 	source scripts/lib/python.sh
-	HAWSER_PYTHON=$(cd sdk/python && environment "$cache" "$newest_python" "$@")/bin/python
+	HAWSER_PYTHON=$(cd sdk/python && environment "$cache" "$project_python" "$@")/bin/python
 	export HAWSER_PYTHON PYTHONPATH=$root/sdk/python/src
 	unset PYTHONDONTWRITEBYTECODE
 }
@@ -82,8 +82,6 @@ stress_typescript() {
 	package=${package%/test}
 	title=$(sed 's/[][\\.*+?^$(){}|]/\\&/g' <<<"$name")
 	use_hawser
-	source scripts/lib/nodejs.sh
-	use_node "$cache" "$NEWEST_NODE"
 	case ${package##*/} in
 	clients | page | typescript-langgraph | typescript-sessions) use_python requirements-dev.txt tests/frameworks/requirements.txt ;;
 	esac

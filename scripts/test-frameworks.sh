@@ -19,7 +19,6 @@ cd "$(dirname "$0")/../sdk"
 export PYTHONPATH=src
 unset PYTHONDONTWRITEBYTECODE # the tests start hundreds of processes that import the package
 source ../scripts/lib/python.sh
-source ../scripts/lib/nodejs.sh
 sdk=$PWD cache=$1 tools=
 
 built=$(mktemp -d)
@@ -32,10 +31,10 @@ use_python() { # installs the frameworks for Python, once
 	[ -z "$tools" ] || return 0
 	if [ -n "${NEWEST:-}" ]; then
 		sed 's/==.*//' python/tests/frameworks/requirements.txt >"$built/newest.txt"
-		tools=$(install_environment "$built" "$newest_python" python/requirements-dev.txt "$built/newest.txt")
+		tools=$(install_environment "$built" "$project_python" python/requirements-dev.txt "$built/newest.txt")
 		"$tools/bin/python" -m pip freeze
 	else
-		tools=$(environment "$cache" "$newest_python" python/requirements-dev.txt python/tests/frameworks/requirements.txt)
+		tools=$(environment "$cache" "$project_python" python/requirements-dev.txt python/tests/frameworks/requirements.txt)
 	fi
 	export HAWSER_PYTHON="$tools/bin/python"
 }
@@ -87,19 +86,13 @@ test_javascript() {
 	local package
 	use_python
 	build_base
-	for package in typescript-langgraph typescript-sessions typescript-workflow ../tests/errors; do
+	for package in typescript-langgraph typescript-sessions typescript-workflow typescript-ai-sdk typescript-mastra ../tests/errors; do
 		(enter "$package"; check_and_test)
 	done
 	(cd ../tests/workflow-sdk && biome check --error-on-warnings)
 	(cd ../tests/langgraph-server && biome check --error-on-warnings frontends starter)
 	(enter ../tests/langgraph-server/clients; check_and_test)
 	test_page
-
-	# The AI SDK, Mastra and the runtime of the Workflow SDK need a newer Node.js than 20.
-	use_node "$cache" "$NEWEST_NODE"
-	for package in typescript-ai-sdk typescript-mastra; do
-		(enter "$package"; check_and_test)
-	done
 }
 
 in_page() { # COMMAND...: runs it in sdk/python/page, whose committed bundle needs the pinned releases even with NEWEST
@@ -122,7 +115,7 @@ test_page-long() { in_page npm run test:long; }
 in_workflow_suite() { # FOLDER COMMAND...: builds typescript-workflow, and runs the command in that folder of tests/workflow-sdk
 	build_base
 	(enter typescript-workflow; tsc)
-	(use_node "$cache" "$NEWEST_NODE"; enter "../tests/workflow-sdk/$1"; "${@:2}")
+	(enter "../tests/workflow-sdk/$1"; "${@:2}")
 }
 
 with_plans() { # COMMAND...: runs a generated test with PLANS plans, or for MINUTES
@@ -136,7 +129,7 @@ test_workflows() { in_workflow_suite runtime with_plans npm run test:generated; 
 
 test_chats() {
 	build_base
-	(use_node "$cache" "$NEWEST_NODE"; enter typescript-ai-sdk; tsc; with_plans node dist/test/generated.test.js)
+	(enter typescript-ai-sdk; tsc; with_plans node dist/test/generated.test.js)
 }
 
 check_and_test() { # the package in the current folder

@@ -11,7 +11,7 @@ commit=fdc87e65307581b02898d33c62b3f285e56bd85b
 export PYTHONPATH=$PWD/src CHAT_UI=$1/agent-chat-ui-$commit
 unset PYTHONDONTWRITEBYTECODE # each kill starts a process that imports the package
 source ../../scripts/lib/python.sh
-HAWSER_PYTHON=$(environment "$1" "$newest_python" requirements-dev.txt tests/frameworks/requirements.txt)/bin/python
+HAWSER_PYTHON=$(environment "$1" "$project_python" requirements-dev.txt tests/frameworks/requirements.txt)/bin/python
 export HAWSER_PYTHON
 
 cd ../..

@@ -17,15 +17,7 @@ trap 'rm -rf "$built"' EXIT
 "${GO:-go}" build -ldflags='-s -w' -o "$built/hawser" ./cmd/hawser
 export HAWSER_BINARY="$built/hawser"
 
-supported=()
-for python in "${pythons[@]}"; do
-	if "$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then supported+=("$python"); fi
-done
-if [ ${#supported[@]} -eq 0 ]; then
-	echo "the model test needs Python 3.11 or newer, because LangChain does" >&2
-	exit 1
-fi
-python=$(environment "$1" "${supported[0]}" tests/model/requirements.txt)/bin/python
+python=$(environment "$1" "$project_python" tests/model/requirements.txt)/bin/python
 "$python" -V
 
 if [ -z "${MODEL:-}${PLANS:-}${MINUTES:-}" ]; then

@@ -5,7 +5,7 @@
 # Tests sdk/python against a node built from this tree. The tools are installed once into the folder $1, by the
 # versions in requirements-dev.txt.
 #
-# RUNTIME=oldest or RUNTIME=newest selects that supported Python, instead of the newest one that is installed.
+# RUNTIME=oldest selects the oldest supported Python, instead of the newest one that is installed.
 # MARKER selects the tests, as pytest's -m does. By default, the tests with the marker "full" are omitted.
 set -euo pipefail
 cd "$(dirname "$0")/../sdk/python"
@@ -15,9 +15,8 @@ unset PYTHONDONTWRITEBYTECODE # the tests start hundreds of processes that impor
 source ../../scripts/lib/python.sh
 case ${RUNTIME:-} in
 '') python=$newest_python ;;
-oldest) python=$(python_release "$1" 10) ;;
-newest) python=$(python_release "$1" 14) ;;
-*) echo "RUNTIME must be oldest or newest" >&2 && exit 2 ;;
+oldest) python=$project_python ;;
+*) echo "RUNTIME must be oldest, or empty" >&2 && exit 2 ;;
 esac
 python=$(environment "$1" "$python" requirements-dev.txt)/bin/python
 

@@ -3,17 +3,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Checks and tests sdk/typescript against a node built from this tree, and tries the installed package in
-# Node.js, Deno and Bun. RUNTIME=oldest or RUNTIME=newest selects that supported Node.js, instead of the
-# installed one. The runtimes come from npm, and are kept in the folder $1.
+# Node.js, Deno and Bun. Deno and Bun come from npm, and are kept in the folder $1.
 set -euo pipefail
 cd "$(dirname "$0")/../sdk/typescript"
-source ../../scripts/lib/nodejs.sh
-case ${RUNTIME:-} in
-'') ;;
-oldest) use_node "$1" "$OLDEST_NODE" ;;
-newest) use_node "$1" "$NEWEST_NODE" ;;
-*) echo "RUNTIME must be oldest or newest" >&2 && exit 2 ;;
-esac
 runtimes=(deno@2.9.6 bun@1.5.0)
 
 built=$(mktemp -d)

@@ -29,7 +29,7 @@ clean() {
 trap clean EXIT
 
 source scripts/lib/python.sh
-python=$(environment "$1" "${pythons[-1]}" deploy/requirements.txt)/bin
+python=$(environment "$1" "$project_python" deploy/requirements.txt)/bin
 
 say "checking the chart"
 GOBIN="$temporary" "${GO:-go}" install helm.sh/helm/v3/cmd/helm@v3.22.2

@@ -41,7 +41,7 @@ else
 fi
 
 source scripts/lib/python.sh
-python=$(environment "$1" "${pythons[-1]}" deploy/requirements.txt)/bin/python
+python=$(environment "$1" "$project_python" deploy/requirements.txt)/bin/python
 
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT

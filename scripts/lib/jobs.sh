@@ -16,7 +16,7 @@ use_hawser() { # builds bin/hawser, and selects it for Python and JavaScript
 
 use_python() { # REQUIREMENTS...: sets "python" to the program of their environment
 	source scripts/lib/python.sh
-	python=$(environment "$PYTHON_DIR" "$newest_python" "$@")/bin/python
+	python=$(environment "$PYTHON_DIR" "$project_python" "$@")/bin/python
 }
 
 list_jobs() {

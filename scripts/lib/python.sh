@@ -1,39 +1,25 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# For scripts that test Python packages. Sets "pythons" to all from 3.10 on that are installed (in
-# PATH or by pyenv), the oldest first, and "newest_python" to the last of them.
+# For scripts that test Python packages. Sets "project_python" to the release in .python-version, for which all libraries have
+# builds, and "newest_python" to the newest release that is installed.
 
-pythons=()
-for minor in {10..30}; do
-	for python in "python3.$minor" "${PYENV_ROOT:-$HOME/.pyenv}/versions/3.$minor".*/bin/python; do
-		if "$python" -c 'import venv, ensurepip' 2>/dev/null; then
-			pythons+=("$python")
-			newest_python=$python
-			break
-		fi
+find_python() { # RELEASE: prints the program of that Python, from PATH or from pyenv
+	local python
+	for python in "python$1" "${PYENV_ROOT:-$HOME/.pyenv}/versions/$1".*/bin/python; do
+		if "$python" -c 'import sys, venv, ensurepip; print(sys.executable)' 2>/dev/null; then return; fi
 	done
-done
-if [ ${#pythons[@]} -eq 0 ]; then
-	echo "there is no Python 3.10 or newer with venv; on Debian: apt-get install python3-venv" >&2
+	return 1
+}
+
+project_release=$(cat "$(dirname "${BASH_SOURCE[0]}")/../../.python-version")
+if ! project_python=$(find_python "$project_release"); then
+	echo "Python $project_release is missing, with venv: https://www.python.org/downloads" >&2
 	exit 1
 fi
-
-python_release() { # FOLDER MINOR: prints the program of Python 3.MINOR, which it installs from conda-forge if it is missing
-	local python own=$1/python3.$2
-	for python in "${pythons[@]}" "$own/bin/python"; do
-		if "$python" -c "import sys; sys.exit(sys.version_info.minor != $2)" 2>/dev/null; then
-			echo "$python"
-			return
-		fi
-	done
-	if ! command -v micromamba >/dev/null; then
-		echo "Python 3.$2 is missing; install it, or install micromamba, which then fetches it" >&2
-		return 1
-	fi
-	micromamba create -q -y -p "$own" -c conda-forge "python=3.$2" pip >&2 || return
-	echo "$own/bin/python"
-}
+for ((minor = 30; minor >= ${project_release#3.}; minor--)); do
+	if newest_python=$(find_python "3.$minor"); then break; fi
+done
 
 lock_of() { # REQUIREMENTS...: prints the name of their lock, which is beside the last file
 	local last=${!#}

@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/lib/python.sh
 source scripts/lib/release.sh
-python=$(environment "$1" "$newest_python" sdk/python/requirements-dev.txt)/bin/python
+python=$(environment "$1" "$project_python" sdk/python/requirements-dev.txt)/bin/python
 
 BUILT=$(mktemp -d)
 trap 'rm -rf "$BUILT"' EXIT

@@ -72,7 +72,7 @@ bench-python: build ## compare the Python and TypeScript packages with PostgreSQ
 
 chat-clusters: build ## compare the chat turns of two clusters and of one, whose nodes have equal CPU quotas (as root; needs haproxy)
 	source scripts/lib/python.sh && \
-	tools=$$(environment '$(PYTHON_DIR)' "$$newest_python" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt) && \
+	tools=$$(environment '$(PYTHON_DIR)' "$$project_python" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt) && \
 	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" examples/clusters/tests/measure.py
 
 neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
