@@ -131,13 +131,19 @@ func (x *initiator) prepareRetry(ctx context.Context, t Txn, err error) (bool, e
 		if err := x.awaitID(ctx, t.Timeout, err); err != nil {
 			return false, err
 		}
-	case !x.maybeBegun && ctx.Err() == nil && !x.deadlineFixed && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)):
-		x.deadlineFixed = true // retry once with a new deadline: the client's estimate of the cluster time was out of date, and the transaction has not begun
+	case !x.maybeBegun && ctx.Err() == nil && !x.deadlineFixed && mayBeOutdated(err):
+		x.deadlineFixed = true // retry once with the cluster's current time and generation; the transaction has not begun
 	default:
 		return false, err
 	}
 	err = x.schedule(ctx, t.Timeout, true)
 	return err == nil, err
+}
+
+// mayBeOutdated reports whether a node may have rejected a request only because the client's estimate of
+// the cluster's time or generation was out of date.
+func mayBeOutdated(err error) bool {
+	return errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid) || errors.Is(err, hawser.ErrWrongGeneration)
 }
 
 // awaitID pauses while an aborted attempt occupies the id. It returns inUse if ctx has ended, or if a
