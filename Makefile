@@ -62,7 +62,7 @@ demo: build ## build, kill a leader, an owner and a coordinator, and inspect a s
 assistant: build ## start the Go example of a tool-calling agent, with the flags in ARGS
 	HAWSER_BINARY='$(CURDIR)/bin/hawser' $(GO) -C examples/assistant run . $(ARGS)
 
-chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js 22
+chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js
 	npm ci --include=dev --no-audit --no-fund -w hawserdb -w @hawserdb/ai-sdk
 	npm run prepack -w hawserdb -w @hawserdb/ai-sdk
 	cd sdk/typescript-ai-sdk && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/examples/chat/main.js

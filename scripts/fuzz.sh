@@ -37,22 +37,11 @@ fuzz() { # FOLDER BINARY NAME
 		-test.parallel 2 -test.fuzzcachedir "$cache/$module/$1" </dev/null 2>&1) | tee "$output"
 }
 
-# Before Go 1.27 the fuzzing engine sometimes takes the end of -fuzztime for a
-# failure (go.dev/issue/75804). It has found nothing then: a finding is written
-# to a file. Such a run is repeated once.
-ended_late() {
-	grep -q 'context deadline exceeded' "$output" && ! grep -q 'Failing input written' "$output"
-}
-
 echo "$count fuzz targets, $amount each"
 while read -r folder binary name; do
 	[ -n "$name" ] || continue
 	echo "-- $folder $name"
-	if ! fuzz "$folder" "$binary" "$name"; then
-		ended_late || exit 1
-		echo "-- $folder $name again: the engine ended late and found nothing"
-		fuzz "$folder" "$binary" "$name"
-	fi
+	fuzz "$folder" "$binary" "$name"
 	if grep -q 'not built with coverage instrumentation' "$output"; then
 		echo "$folder has no coverage instrumentation: check the flags in scripts/fuzz.sh against this version of Go" >&2
 		exit 1

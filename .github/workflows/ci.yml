@@ -18,7 +18,7 @@ concurrency:
 
 env:
   # The newest patch of the Go release in go.mod, which has the standard library's security fixes.
-  GO_VERSION: 1.26.x
+  GO_VERSION: 1.27.x
 
 jobs:
   linux:
@@ -27,7 +27,7 @@ jobs:
     container:
       # .ci/run expects Debian with Node.js. The fault tests create network namespaces, and need
       # an init process that reaps the children of killed processes.
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size 1g
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0

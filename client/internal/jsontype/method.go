@@ -49,7 +49,7 @@ func HasJSONDecoder(t reflect.Type) bool {
 func implements[I any](t reflect.Type) bool { return t.Implements(reflect.TypeFor[I]()) }
 
 // takesStream reports whether the last parameter of a method points to the named type of
-// encoding/json/jsontext. Go 1.26 cannot import that package.
+// encoding/json/jsontext. A build with GOEXPERIMENT=nojsonv2 cannot import that package.
 func takesStream(method reflect.Method, name string) bool {
 	count := method.Type.NumIn()
 	if count == 0 {

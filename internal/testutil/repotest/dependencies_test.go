@@ -113,7 +113,7 @@ var pins = map[string]string{
 	"github.com/hashicorp/raft-wal":       "v0.4.2",
 	"github.com/hashicorp/memberlist":     "v0.6.0",
 	"github.com/cockroachdb/pebble/v2":    "v2.1.7",
-	"github.com/klauspost/compress":       "v1.20.3",
+	"github.com/klauspost/compress":       "v1.21.1",
 	"github.com/urfave/cli/v2":            "v2.27.7",
 }
 
