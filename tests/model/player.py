@@ -47,7 +47,7 @@ class Result:
 
 def play_all(
     jobs: Iterable[tuple[T, Plan]], parallel: int, *, should_fail: bool = False
-) -> Generator[tuple[T, Result], None, None]:
+) -> Generator[tuple[T, Result]]:
     """Play labelled plans, and yield their results as they end.
 
     ``should_fail`` shortens the timeouts, and discards the logs.
@@ -125,9 +125,9 @@ def _child(plan: Plan, should_fail: bool, pipe: Connection) -> None:
             signal.signal(signal.SIGTERM, signal.SIG_IGN)
     except Violation as violation:
         result = Result(plan, violation.check, str(violation))
-    except (plans.Invalid, _Stopped):
+    except plans.Invalid, _Stopped:
         result.is_invalid = True
-    except (Exception, _Overdue):
+    except Exception, _Overdue:
         result = Result(plan, HARNESS_ERROR, traceback.format_exc())
     result.trace, result.counts = stage.trace.copy(), stage.counts.copy()
     stage.close()

@@ -16,7 +16,7 @@ from model.player import Result
 
 Path = tuple[Any, ...]
 Cut = tuple[Path, Any]  # a container, and the key or the slice to delete from it
-Player = Callable[[Iterable[tuple[Cut, Plan]]], Generator[tuple[Cut, Result], None, None]]
+Player = Callable[[Iterable[tuple[Cut, Plan]]], Generator[tuple[Cut, Result]]]
 
 
 def shrink(failure: Result, optional: Collection[str], play: Player, seconds: float) -> Result:

@@ -460,7 +460,7 @@ def print_table(
     for name, *cells in table:
         print(
             "|",
-            " | ".join([name.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]),
+            " | ".join([name.ljust(widths[0]), *map(str.rjust, cells, widths[1:], strict=False)]),
             "|",
             flush=True,
         )

@@ -29,6 +29,7 @@ Version: {version}
 Summary: The program hawser, which keeps the state of AI agents, for the package hawserdb
 License-Expression: Apache-2.0
 License-File: LICENSE
+Requires-Python: >=3.14
 Project-URL: Source, https://github.com/hawserdb/hawser
 """
 
@@ -101,7 +102,7 @@ def stamps() -> str:
     try:
         commit = git("describe", "--always", "--dirty", "--abbrev=8", "--exclude=*")
         return git("log", "-1", f"--format=-X main.stampedCommit={commit} -X main.stampedDate=%cs")
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
 
 

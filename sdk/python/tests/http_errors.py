@@ -11,5 +11,5 @@ def http_error(status: int, retry_after: str = "") -> Exception:
     headers = email.message.Message()
     headers["retry-after"] = retry_after
     error = urllib.error.HTTPError("http://model", status, "no", headers, None)
-    error.close()  # Python 3.14 warns of an error that is not closed
+    error.close()  # Python warns of an error that is not closed
     return error

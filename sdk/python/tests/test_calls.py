@@ -85,7 +85,7 @@ def scripted(policy: CallPolicy, *outcomes: Any) -> tuple[Any, list[Any]]:
         (like("Mine", http_error(503), transient=False), False),
         (like("Mine", transient=True), True),
         (like("Broken", response=property(lambda _: 1 / 0)), False),
-        (asyncio.TimeoutError(), True),
+        (TimeoutError(), True),
         (http.client.IncompleteRead(b""), True),
         (OSError(errno.EHOSTUNREACH, "no route"), True),
         (RuntimeError("the model said HTTP 503"), True),

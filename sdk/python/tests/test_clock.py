@@ -222,7 +222,7 @@ def test_skip_time_leaves_the_test_clock_alone(node, client):
 def test_a_series_follows_an_advance(node, client):
     periods, since = (
         [],
-        datetime.datetime.fromtimestamp(int(node.now()) + HOUR, datetime.timezone.utc),
+        datetime.datetime.fromtimestamp(int(node.now()) + HOUR, datetime.UTC),
     )
     job = durable.workflow(
         lambda run, period: run.step("note", lambda: periods.append(period)), name="job"
@@ -333,9 +333,7 @@ def true_time(request, monkeypatch):
 def test_a_worker_with_a_wrong_clock_follows_the_cluster(db, true_time):
     @durable.workflow
     def job(run, kind):
-        run.sleep(
-            datetime.datetime.fromtimestamp(true_time() + 0.1, datetime.timezone.utc), key="short"
-        )
+        run.sleep(datetime.datetime.fromtimestamp(true_time() + 0.1, datetime.UTC), key="short")
         return WAITS[kind][1](run)
 
     with working(db, job):

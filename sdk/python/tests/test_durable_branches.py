@@ -85,9 +85,6 @@ async def in_group(function):
 """  # noqa: E501
 BEGIN = "in_thread, in_task = billing(run)"
 GATHER = "await asyncio.gather(*map(in_task, 'abc'))"
-NEEDS_GROUPS = pytest.mark.skipif(
-    not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups"
-)
 
 
 def begin(program, expression, *, top=TOP):
@@ -103,7 +100,7 @@ def begin(program, expression, *, top=TOP):
     "expression",
     [
         GATHER,
-        pytest.param("await in_group(in_task)", marks=NEEDS_GROUPS),
+        "await in_group(in_task)",
         "sorted([await each for each in asyncio.as_completed([*map(in_task, 'abc')])])",
         "sorted([await each for each in as_completed([*map(in_task, 'abc')])])",
         "await asyncio.gather(*(asyncio.wait_for(in_task(order), DAY) for order in 'abc'))",

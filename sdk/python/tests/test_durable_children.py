@@ -296,7 +296,7 @@ def test_a_timeout_of_asyncio_cancels_the_child(db):
     async def impatient(run):
         try:
             return await asyncio.wait_for(run.call(listen), 3600)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return "too slow"
 
     assert advance(db, impatient, "a").wakes_at

@@ -176,7 +176,7 @@ def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db, monkeyp
     async def impatient(run):
         try:
             return await asyncio.wait_for(run.receive(), DAY.total_seconds())
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return "timed out"
 
     monkeypatch.setattr(AsyncStep, "_wait", wait_and_expire)

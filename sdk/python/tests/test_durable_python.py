@@ -1,12 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Durable runs on Python 3.14, and across an upgrade of Python."""
+"""Durable runs with recent features of Python, and across an upgrade of Python."""
 
 import concurrent.futures
 import dataclasses
 import math
-import sys
 from typing import TYPE_CHECKING
 
 import pytest
@@ -55,10 +54,6 @@ def test_a_call_with_a_lambda_keeps_its_record_under_another_compiler(program, m
     assert calls == ["ada"]
 
 
-@pytest.mark.skipif(
-    sys.version_info < (3, 14),
-    reason="earlier releases evaluate annotations when they define a function",
-)
 def test_annotations_may_exist_only_for_type_checkers(db):
     if TYPE_CHECKING:
         from decimal import Decimal
@@ -79,10 +74,6 @@ def test_annotations_may_exist_only_for_type_checkers(db):
         assert own.effect("double", tenant_of, price=3) == 3
 
 
-@pytest.mark.skipif(
-    sys.version_info < (3, 14),
-    reason="earlier releases evaluate annotations when they define a class",
-)
 @pytest.mark.parametrize("restore", [state.convert, convert.convert], ids=["state", "effect"])
 def test_a_field_needs_its_type_only_if_it_has_a_value(restore):
     if TYPE_CHECKING:
@@ -98,9 +89,6 @@ def test_a_field_needs_its_type_only_if_it_has_a_value(restore):
         restore({"number": 1, "price": "9.90"}, Order)
 
 
-@pytest.mark.skipif(
-    sys.version_info < (3, 14), reason="earlier releases have no pool of interpreters"
-)
 def test_a_step_may_use_a_pool_of_interpreters(db):
     @durable.step
     def factorials(numbers):

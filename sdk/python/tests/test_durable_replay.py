@@ -12,7 +12,6 @@ import asyncio
 import contextlib
 import datetime
 import random
-import sys
 import threading
 from concurrent.futures import Future
 
@@ -79,7 +78,7 @@ def test_a_step_that_wait_for_cancelled_times_out_again(db, service, kind):
     async def translate(run):
         try:
             text = await asyncio.wait_for(run.step("large", function, once=kind == "once"), 0.5)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             text = await run.step("small", lambda: fallback_began.set() or "small")
         await run.ask("Publish?")
         return text
@@ -214,7 +213,6 @@ def test_a_retry_repeats_a_step_whose_timeout_failed_the_run(db, service):
     assert advance(db, translate, "a") == "large"
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="there is no TaskGroup")
 def test_a_retry_repeats_the_steps_that_a_task_group_cancelled(db, service):
     async def fail():
         await service.has_begun()
@@ -352,7 +350,7 @@ def test_a_timeout_that_cancels_no_step_expires_in_a_replay_too(db):
         task = asyncio.ensure_future(run.step("quote", lambda: pending_until(timeouts)))
         try:
             await asyncio.wait_for(asyncio.shield(task), 0.2)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             timeouts.append("late")
         await task
         await run.ask("Publish?")
@@ -371,7 +369,7 @@ def test_a_timeout_that_expired_between_steps_expires_at_the_same_place(db, serv
 
         try:
             return await asyncio.wait_for(attempt(), 3)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return await run.ask("Publish?")
 
     assert (replayed(db, buy), service.log) == ("yes", [])
@@ -461,7 +459,7 @@ def test_a_retry_keeps_a_timeout_that_the_workflow_has_handled(db, service):
     async def trip(run):
         try:
             await asyncio.wait_for(run.step("book", service.hang if errors else str), 0.1)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             await run.step("notify", notify)
             return "refunded"
         return "booked"

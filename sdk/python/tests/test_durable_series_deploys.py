@@ -15,7 +15,7 @@ from hawserdb import durable, testing
 from hawserdb.durable._series import schedule
 from hawserdb.testing.workflows import Kit
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 HOUR, DAY = datetime.timedelta(hours=1), datetime.timedelta(days=1)
 DAYS = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]
 

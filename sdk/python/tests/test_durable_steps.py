@@ -17,7 +17,6 @@ import inspect
 import json
 import pathlib
 import secrets
-import sys
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -520,9 +519,8 @@ def test_a_step_behind_a_failure_is_not_renamed_unnoticed(
     assert bench.calls.count("refund") == 2
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="there are no exception groups")
 def test_again_repeats_a_step_whose_errors_were_caught_in_part(bench: Bench) -> None:
-    group: Any = ExceptionGroup  # type: ignore[name-defined]  # noqa: F821
+    group: Any = ExceptionGroup  # type: ignore[name-defined]
 
     async def order(run: Any) -> Any:
         try:

@@ -350,7 +350,5 @@ def test_the_guide_runs(db: Any) -> None:
         exec(block, names)
     series, report = names["report"]._series["nightly"], names["report"]
     for day in (25, 26):
-        series.advance(
-            db, report.run, datetime.datetime(2026, 12, day, 12, tzinfo=datetime.timezone.utc)
-        )
+        series.advance(db, report.run, datetime.datetime(2026, 12, day, 12, tzinfo=datetime.UTC))
     assert durable.status("nightly/2026-12-26T02:00:00Z").state == "done"

@@ -24,7 +24,6 @@ from hawserdb.testing._warnings import replay_warnings
 __all__ = ["_first_execution", "program"]
 
 REVIEW = "async def review(): return await run.ask('Allow?')"
-SINCE_3_12 = pytest.mark.skipif(sys.version_info < (3, 12), reason="wait_for hides what it awaits")
 
 
 @pytest.fixture
@@ -47,10 +46,8 @@ def source_of(warning):
         "await asyncio.wait_for(run.ask('Allow?'), 600)",
         "await asyncio.wait_for(run.step('a', review), 600)",
         "async def limited(): await asyncio.wait_for(review(), 600)\nawait run.step('a', limited)",
-        pytest.param("await asyncio.wait_for(asyncio.gather(review()), 600)", marks=SINCE_3_12),
-        pytest.param(
-            "await asyncio.wait_for(asyncio.create_task(run.ask('Allow?')), 600)", marks=SINCE_3_12
-        ),
+        "await asyncio.wait_for(asyncio.gather(review()), 600)",
+        "await asyncio.wait_for(asyncio.create_task(run.ask('Allow?')), 600)",
     ],
 )
 def test_a_timeout_around_a_question_warns_once(program, warned, line):

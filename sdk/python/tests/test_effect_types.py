@@ -22,7 +22,7 @@ from hawserdb import AsyncHawser, Done, EffectUnknown, Hawser, Invalid
 
 T = TypeVar("T")
 UserId = NewType("UserId", uuid.UUID)
-NOON = datetime.datetime(2026, 1, 31, 12, tzinfo=datetime.timezone.utc)
+NOON = datetime.datetime(2026, 1, 31, 12, tzinfo=datetime.UTC)
 
 
 class Color(enum.Enum):

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 import zoneinfo
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from pages import blocks
@@ -73,7 +73,7 @@ def test_retries_sleeps_in_steps_and_timeouts_are_skipped(hawser):
         await run.step("outer", run.sleep, DAY)
         try:
             await asyncio.wait_for(run.sleep(9 * DAY), DAY.total_seconds())
-        except asyncio.TimeoutError:
+        except TimeoutError:
             await run.step("divide", lambda: 1 / 0, retries=9)
 
     began = hawser.now()
@@ -152,7 +152,7 @@ def daily(run, period):
     pass
 
 
-daily.every("daily", DAY, since=datetime.now(timezone.utc))
+daily.every("daily", DAY, since=datetime.now(UTC))
 
 
 @pytest.mark.parametrize("repetition", [1, 2])

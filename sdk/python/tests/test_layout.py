@@ -11,7 +11,6 @@ import pathlib
 import pickle
 import pkgutil
 import subprocess
-import sys
 import typing
 import zipfile
 
@@ -107,8 +106,6 @@ def test_released_modules_keep_their_classes_and_functions_and_classes_keep_thei
 def test_the_annotations_of_public_dataclasses_can_be_resolved():
     """pydantic and FastAPI resolve them in the module that __module__ names."""
     values = [getattr(module, name) for module in (hawserdb, durable) for name in module.__all__]
-    if sys.version_info < (3, 11):  # its get_type_hints rejects dataclasses.KW_ONLY
-        values.remove(durable.Limit)
     classes = [value for value in values if dataclasses.is_dataclass(value)]
     assert hawserdb.Version in classes
     assert all(typing.get_type_hints(kind) for kind in classes)

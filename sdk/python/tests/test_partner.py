@@ -44,11 +44,7 @@ def test_a_step_waits_for_an_agent_that_has_not_started(
 
     async def async_once(turn: AsyncTurn[Any]) -> object:
         turn.state += 1
-        try:
-            return await async_step(turn) if turn.state == 1 else Done
-        except asyncio.TimeoutError as error:
-            # asyncio.TimeoutError is a different class before Python 3.11.
-            raise TimeoutError from error
+        return await async_step(turn) if turn.state == 1 else Done
 
     def run() -> Any:
         if how == "async":

@@ -115,7 +115,7 @@ def test_an_async_step_waits_and_gets_a_failed_resolution(hawser, agent):
 
     async def step(turn):
         [error] = await asyncio.gather(turn.effect("pay", pytest.fail), return_exceptions=True)
-        group = GroupError()  # like that of a TaskGroup, which Python 3.10 lacks
+        group = GroupError()  # like that of a TaskGroup
         group.exceptions = (error,)
         raise group
 

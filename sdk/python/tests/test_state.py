@@ -98,7 +98,7 @@ def test_refuses_a_state_that_contains_itself() -> None:
 
 
 def test_dataclasses_come_back_by_their_hints() -> None:
-    now = datetime.datetime(2026, 12, 20, 11, 0, tzinfo=datetime.timezone.utc)
+    now = datetime.datetime(2026, 12, 20, 11, 0, tzinfo=datetime.UTC)
     state = Research(
         ["a"],
         {"x": Note("n", now), "y": Note("m")},

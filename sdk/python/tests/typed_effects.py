@@ -8,9 +8,7 @@ from __future__ import annotations
 import datetime
 import enum
 from dataclasses import dataclass
-from typing import Any
-
-from typing_extensions import assert_type
+from typing import Any, assert_type
 
 from hawserdb import Agent, AsyncAgent, AsyncTurn, Turn
 

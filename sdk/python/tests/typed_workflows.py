@@ -9,8 +9,7 @@ Each deliberate mistake has an ignore comment, and the checker fails if one is u
 from __future__ import annotations
 
 import datetime
-
-from typing_extensions import assert_type
+from typing import assert_type
 
 from hawserdb import Hawser, durable
 

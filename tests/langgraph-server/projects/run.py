@@ -212,7 +212,7 @@ def serve(installation: Installation, node_url: str) -> bool:
         with Scenario(installation, case, node_url) as scenario:
             try:
                 print(f"ok    {title}: {scenario.play()}", flush=True)
-            except (AssertionError, OSError, subprocess.SubprocessError):
+            except AssertionError, OSError, subprocess.SubprocessError:
                 print(
                     f"FAIL  {title}\n{traceback.format_exc()}\n{scenario.log.read_text()[-5000:]}",
                     flush=True,

@@ -60,7 +60,7 @@ VALUES = [
     {1: Color.RED},
     uuid.UUID(int=7),
     pathlib.Path("a/b"),
-    datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc),
+    datetime.datetime(2026, 1, 2, tzinfo=datetime.UTC),
     Line(decimal.Decimal("9.90"), (1, 2)),
     "long " * 20_000,
 ]

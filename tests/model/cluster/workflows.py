@@ -226,7 +226,7 @@ class AsyncInterpreter(Interpreter):
                 "step "
                 f"{(await asyncio.wait_for(self.step(f'{key} first', node), node['seconds']))[0]}"
             )
-        except asyncio.TimeoutError:
+        except TimeoutError:
             path = "timeout"
         return await self.act_on(path, key, node)
 

@@ -104,7 +104,7 @@ def _count(saver: HawserSaver, name: str) -> int:
     while True:
         try:
             response = saver.hawser.call("GET", f"streams/{name}", query={"offset": offset})
-        except (Invalid, NotFound):
+        except Invalid, NotFound:
             return 0
         count += len(page := response.json())
         if not page:

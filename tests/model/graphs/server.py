@@ -123,7 +123,7 @@ def _serve(settings: Part) -> None:
             while (request := clients.send({"type": "next"}))["kind"] != "exit":
                 requests.append(threading.Thread(target=perform, args=(request,)))
                 requests[-1].start()
-        except (OSError, ValueError):  # the plan has ended
+        except OSError, ValueError:  # the plan has ended
             os._exit(1)
         is_stopping.set()
 

@@ -53,7 +53,7 @@ def _guard(at: Probe, op: str) -> Iterator[None]:
     """Report an error that the world has not asked for."""
     try:
         yield
-    except (Declined, ConnectionError):
+    except Declined, ConnectionError:
         raise
     except Exception as error:
         send(at.message("broken", op, check="host-error", text=repr(error)))

@@ -15,7 +15,7 @@ from typing import Any
 
 from model.plans import Plan
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 HOUR = datetime.timedelta(hours=1)
 
 # Hour 0 of a plan, by its zone: shortly before summer time begins. A test clock only moves forward,

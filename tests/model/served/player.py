@@ -89,7 +89,7 @@ class _Player:
             wake = (
                 PREFIX,
                 datetime.datetime.fromtimestamp(
-                    self.cluster.now() + 60 * agent["wake"], datetime.timezone.utc
+                    self.cluster.now() + 60 * agent["wake"], datetime.UTC
                 ),
             )
         self.stage.hawser.agent(f"{PREFIX}/{agent['name']}").save(

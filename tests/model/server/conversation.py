@@ -242,9 +242,7 @@ class Conversation:
         """Let a cron start a run, by moving the cluster's clock to its time. Return that run."""
         node = self._stage.node
         self._stage.count("cron")
-        minute = datetime.datetime.fromtimestamp(
-            node.now() + CRON_DELAY, datetime.timezone.utc
-        ).minute
+        minute = datetime.datetime.fromtimestamp(node.now() + CRON_DELAY, datetime.UTC).minute
         cron = self.remote.call(
             "/runs/crons", {**body, "schedule": f"{minute} * * * *"}, check="refused"
         )

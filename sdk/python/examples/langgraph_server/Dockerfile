@@ -2,7 +2,7 @@
 #
 #   pip wheel --no-deps --wheel-dir wheels "$HAWSER/sdk/python"
 #   docker build --tag langgraph-app .
-ARG PYTHON_IMAGE=docker.io/library/python:3.13-slim
+ARG PYTHON_IMAGE=docker.io/library/python:3.14-slim
 FROM $PYTHON_IMAGE
 WORKDIR /app
 

@@ -69,7 +69,7 @@ def with_claude() -> None:
 def with_cron() -> None:
     from hawserdb._base.cron import Cron
 
-    midnight = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+    midnight = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
     assert Cron("0 9 * * *", midnight.tzinfo).after(midnight) == midnight.replace(hour=9)
 
 

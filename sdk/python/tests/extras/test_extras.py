@@ -17,7 +17,6 @@ import pytest
 
 PACKAGE = pathlib.Path(__file__).parents[2]
 PROGRAMS = pathlib.Path(__file__).with_name("extra_programs.py")
-# Python 3.10 has no tomllib.
 TABLE = (PACKAGE / "pyproject.toml").read_text().split("optional-dependencies]")[1].split("\n[")[0]
 # The extra "server" allows only our own release, and test_install.py installs that.
 EXTRAS = sorted(set(re.findall(r"(?m)^([\w-]+) = ", TABLE)) - {"server"})

@@ -101,7 +101,7 @@ def stop_in_every_way(url: str, prefix: str, folder: pathlib.Path) -> None:
     for thread, limit in (("fails", 25), ("limit", 1)):
         try:
             graph.invoke({"rounds": 0}, {**at(thread), "recursion_limit": limit})
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             continue
     closed, unread = (
         graph.stream({"rounds": 0}, at(thread), durability="sync")

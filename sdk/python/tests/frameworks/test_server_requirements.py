@@ -7,9 +7,9 @@ import os
 import pathlib
 import subprocess
 import sys
+import tomllib
 
 import pytest
-import tomllib
 from packaging.requirements import Requirement
 from packaging.version import Version
 from server_processes import PATH

@@ -140,7 +140,7 @@ class Chat:
         path = f"/runs/crons/{cron_id}"
         if request["cron"] == "input":
             admin.call(path, {"input": {"messages": []}}, 403, method="PATCH", check="rights")
-        due = datetime.datetime.fromtimestamp(node.now() + CRON_DELAY, datetime.timezone.utc)
+        due = datetime.datetime.fromtimestamp(node.now() + CRON_DELAY, datetime.UTC)
         schedule = f"{due.minute} {due.hour} {due.day} {due.month} *"
         admin.call(path, {"schedule": schedule}, method="PATCH")
 

@@ -10,7 +10,7 @@ from uuid import UUID
 
 from .release import Release
 
-LANGCHAIN_CORE = Release("LangChain's core library", "langchain-core", "1.9.7", warns=False)
+LANGCHAIN_CORE = Release("LangChain's core library", "langchain-core", "1.9.9", warns=False)
 _PROTOCOL = "langchain_core.tracers._streaming._StreamingCallbackHandler"
 
 LANGCHAIN_CORE.check(

@@ -180,7 +180,7 @@ class Lines:
                         )
                     else:
                         self._agent._save_encoded(data, self._content_type, labels=labels())
-                except (Conflict, NotFound):
+                except Conflict, NotFound:
                     self._refresh()
                 else:
                     self._lines, self.size = lines, len(data)
@@ -197,7 +197,7 @@ class Lines:
                 try:
                     if self._agent.head:
                         self._agent.delete()
-                except (Conflict, NotFound):
+                except Conflict, NotFound:
                     self._refresh()
                 else:
                     self._lines, self.size = [], 0

@@ -83,7 +83,7 @@ def patch(old: Any, new: Any, parts: dict[int, Part]) -> Any:
     if type(old) is not type(new) or part.is_shared:  # a patch would change its other places too
         return _unless_equal(old, new)
     if isinstance(old, list):
-        old[:] = [*map(_unless_equal, old, new), *new[len(old) :]]
+        old[:] = [*map(_unless_equal, old, new, strict=False), *new[len(old) :]]
     elif isinstance(old, dict):
         items = {key: patch(old.get(key), item, parts) for key, item in new.items()}
         old.clear()

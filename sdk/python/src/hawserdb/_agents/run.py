@@ -716,7 +716,7 @@ class Runner(Generic[S]):
                 continue
             try:
                 data = await self._load(own, version)
-            except (Corrupt, Invalid, VersionGone):
+            except Corrupt, Invalid, VersionGone:
                 continue
             log.error(
                 "rolling back agent %r from version %d to %d: %s",

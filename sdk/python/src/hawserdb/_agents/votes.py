@@ -69,7 +69,7 @@ POLL_DELAY = 0.05  # seconds after a round of votes in which a served agent begi
 if TYPE_CHECKING:
     UnlistedStr = str
 else:
-    UnlistedStr = dataclasses.InitVar  # Python 3.10 cannot resolve an annotation InitVar[str]
+    UnlistedStr = dataclasses.InitVar
 
 
 @dataclasses.dataclass(frozen=True)

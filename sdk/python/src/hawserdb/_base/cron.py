@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from .errors import Invalid
 from .extra import extra
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 DAY = datetime.timedelta(days=1)
 
 

@@ -5,42 +5,30 @@
 
 from __future__ import annotations
 
+import annotationlib
 import inspect
-import sys
 import typing
 from collections.abc import Callable
 from typing import Any
-
-if sys.version_info >= (3, 14):
-    import annotationlib
 
 
 def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
     """Return a function's signature, even if its annotations need ``TYPE_CHECKING`` names.
 
-    From Python 3.14 on, ``inspect.signature`` evaluates annotations, and raises NameError for such
-    a name. Here the name becomes a ``ForwardRef``. The other errors are those of
-    ``inspect.signature``.
+    By default, ``inspect.signature`` raises NameError for such a name. Here the name becomes a
+    ``ForwardRef``. The other errors are those of ``inspect.signature``.
     """
-    if sys.version_info >= (3, 14):
-        return inspect.signature(
-            function,
-            follow_wrapped=follow_wrapped,
-            annotation_format=annotationlib.Format.FORWARDREF,
-        )
-    return inspect.signature(function, follow_wrapped=follow_wrapped)
+    return inspect.signature(
+        function, follow_wrapped=follow_wrapped, annotation_format=annotationlib.Format.FORWARDREF
+    )
 
 
 def hints_of(cls: type, local_names: dict[str, Any] | None = None) -> dict[str, Any]:
     """Return the types of a class's fields.
 
-    From Python 3.14 on, a name that exists only for type checkers is a ``ForwardRef``.
+    A name that exists only for type checkers is a ``ForwardRef``.
     """
-    if sys.version_info >= (3, 14):
-        return typing.get_type_hints(
-            cls, localns=local_names, format=annotationlib.Format.FORWARDREF
-        )
-    return typing.get_type_hints(cls, localns=local_names)
+    return typing.get_type_hints(cls, localns=local_names, format=annotationlib.Format.FORWARDREF)
 
 
 def missing_type(hint: typing.ForwardRef) -> str:

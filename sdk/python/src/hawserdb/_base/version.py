@@ -8,7 +8,6 @@ from __future__ import annotations
 import datetime
 import functools
 import re
-import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -23,10 +22,6 @@ _PLAIN_LABEL = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")  # a label that 
 
 def moment(text: str) -> datetime.datetime:
     """Parse a node's timestamp, truncated to microseconds."""
-    if sys.version_info < (3, 11):  # later versions accept "Z" and any number of digits
-        text = re.sub(
-            r"(\.\d{1,6})\d*", lambda part: part[1].ljust(7, "0"), text.replace("Z", "+00:00")
-        )
     return datetime.datetime.fromisoformat(text)
 
 
@@ -37,7 +32,7 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
     for key, value in labels.items():
         if not isinstance(key, str) or not isinstance(value, str):
             raise TypeError(f"label {key!r} is {value!r}: label names and values must be strings")
-    return {"Hawser-Label": ", ".join(map(_label_text, labels, labels.values()))}
+    return {"Hawser-Label": ", ".join(map(_label_text, labels, labels.values(), strict=True))}
 
 
 def filter_of(labels: Mapping[str, str] | None) -> dict[str, list[str]]:

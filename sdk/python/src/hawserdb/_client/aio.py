@@ -14,7 +14,6 @@ import contextlib
 import contextvars
 import functools
 import inspect
-import sys
 from collections.abc import (
     AsyncIterator,
     Awaitable,
@@ -25,7 +24,16 @@ from collections.abc import (
     Mapping,
     Sequence,
 )
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
+from typing import (
+    Any,
+    Concatenate,
+    Generic,
+    ParamSpec,
+    Self,
+    TypeVar,
+    cast,
+    overload,
+)
 
 from .._agents.question import QuestionCall, Questions
 from .._agents.registry import AsyncService, Registration
@@ -56,9 +64,6 @@ from .._transport.interrupt import Interrupt
 from .._workers.health import Checks, HealthMonitor
 from .aio_effect import LoopCall
 from .client import ASKER_TTL, Hawser
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -266,8 +271,7 @@ async def _held(hold: Hold, timeout: float | None) -> AsyncIterator[None]:
     except asyncio.CancelledError:
         if not is_lost:
             raise
-        if sys.version_info >= (3, 11):
-            task.uncancel()
+        task.uncancel()
         hold.check()
 
 

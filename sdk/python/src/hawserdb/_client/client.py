@@ -13,7 +13,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import Any, Self, TypeVar, overload
 
 from .._agents.question import Questions
 from .._agents.registry import Registration, Service
@@ -43,9 +43,6 @@ from .._transport.folder import Folder, is_folder
 from .._transport.http import DEFAULT_URL, Transport
 from .._transport.pin import parse_cluster
 from .._workers.health import Checks, HealthMonitor
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 S = TypeVar("S")
 ASKER_TTL = 30.0  # seconds for which a program may be paused without losing its answer

@@ -217,7 +217,7 @@ def _scalar(path: str, value: Any, kind: Any) -> Any:
     if isinstance(value, kind):
         return value
     if issubclass(kind, TIMES) and isinstance(value, str):
-        return kind.fromisoformat(value.replace("Z", "+00:00"))  # Python 3.10 does not read the Z
+        return kind.fromisoformat(value.replace("Z", "+00:00"))  # also after a date without a time
     if issubclass(kind, enum.Enum) or (issubclass(kind, FROM_TEXT) and isinstance(value, str)):
         return typing.cast("Any", kind)(value)
     if kind is decimal.Decimal and type(value) in (int, float):

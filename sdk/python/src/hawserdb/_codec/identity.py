@@ -28,7 +28,7 @@ _flatten = itertools.chain.from_iterable
 
 def are_identical(these: Iterable[object], those: Iterable[object]) -> bool:
     """Report whether two iterables of the same length yield the same objects."""
-    return all(map(operator.is_, these, those))
+    return all(map(operator.is_, these, those, strict=False))
 
 
 class Snapshot(NamedTuple):

@@ -243,6 +243,6 @@ def _convert_union(value: Any, kinds: tuple[Any, ...]) -> Any:
             continue
         try:
             return convert(value, kind)
-        except (ValueError, TypeError, KeyError, AttributeError):
+        except ValueError, TypeError, KeyError, AttributeError:
             continue
     return value

@@ -351,8 +351,7 @@ def _allocate(cls: Any, base: Any, content: Any) -> Any:
         base.__init__(value, *args)
         return value
     value = base.__new__(cls, content)
-    if issubclass(base, pathlib.PurePath) and base.__init__ is not object.__init__:
-        # Paths have an __init__ since Python 3.12.
+    if issubclass(base, pathlib.PurePath):
         base.__init__(value, content)
     return value
 

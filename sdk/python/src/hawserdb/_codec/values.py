@@ -551,7 +551,7 @@ class _Reader:
         for attribute, packed in state.get("attributes", {}).items():
             try:
                 attributes[attribute] = inner.unpack("", packed or {})
-            except (Invalid, KeyError):
+            except Invalid, KeyError:
                 attributes[attribute] = _subclasses.Unrecorded(f"attribute {attribute!r} of {name}")
         if state["base"] == "defaultdict":
             plain = collections.defaultdict(self._factory(state.get("factory")), plain)

@@ -571,7 +571,7 @@ class Agent:
         """
         query = filter_of(label)
         if at:  # include the whole microsecond, because created_at is truncated
-            query["at"] = [f"{at.astimezone(datetime.timezone.utc):%Y-%m-%dT%H:%M:%S.%f}999Z"]
+            query["at"] = [f"{at.astimezone(datetime.UTC):%Y-%m-%dT%H:%M:%S.%f}999Z"]
         return map(Version.of, self._db._pages("versions/" + self.name, "versions", query, limit))
 
     def delete(self, *, purge: bool = False) -> None:

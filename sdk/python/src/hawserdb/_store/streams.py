@@ -9,7 +9,7 @@ import collections
 import datetime
 import json
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from .._base.errors import HawserError, Invalid
 from .._base.version import moment
@@ -18,9 +18,6 @@ from .._tasks.waits import Wait, block
 from .._transport.stream import Stream
 from .event_source import BROKEN, EventSource, read_event
 from .handle import Handle
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 # Seconds after which a silent node is abandoned; nodes send a comment every 15 s.
 READ_TIMEOUT = 45.0

@@ -9,16 +9,13 @@ import collections
 import datetime
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from .._base.errors import HawserError
 from .._base.version import moment
 from .._tasks.waits import Wait, block
 from .._transport.connection import Connection
 from .event_source import BROKEN, EventSource, read_event
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 # Seconds after which a silent node is abandoned; nodes send heartbeats more often.
 READ_TIMEOUT = 15.0

@@ -39,7 +39,7 @@ class Wait:
         self.has_ended = False
         self._callbacks: list[Callable[[], object]] = []  # a list, because pop is atomic
 
-    def __await__(self) -> Generator[Wait, None, None]:
+    def __await__(self) -> Generator[Wait]:
         yield self
 
     def end(self) -> None:

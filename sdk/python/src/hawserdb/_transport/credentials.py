@@ -49,7 +49,7 @@ class FileCache:
                     stats = self._stat()
                     if stats != self._stats:
                         self._value, self._stats = self._make(), stats
-                except (OSError, Invalid):
+                except OSError, Invalid:
                     pass
             return self._value
 

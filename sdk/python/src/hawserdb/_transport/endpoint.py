@@ -247,7 +247,7 @@ async def receive(sock: socket.socket, timeout: float) -> bytes:
         while True:
             try:
                 return sock.recv(RECEIVE_SIZE)
-            except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
                 pass
             remaining = end - time.monotonic()
             if remaining <= 0:

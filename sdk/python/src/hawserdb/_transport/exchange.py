@@ -148,9 +148,9 @@ class Exchange:
                 limit = LATE_READ_TIMEOUT if response.status else 0
                 sock.settimeout(limit)
                 response.feed(await receive(sock, limit))
-        except (BlockingIOError, TimeoutError, ssl.SSLWantReadError):
+        except BlockingIOError, TimeoutError, ssl.SSLWantReadError:
             return None
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self.close()
             return None
         self.close()
@@ -259,7 +259,7 @@ class Exchange:
                 self._transfer.send(body)
             else:
                 sock.sendall(head + body)
-        except (BrokenPipeError, ConnectionResetError):
+        except BrokenPipeError, ConnectionResetError:
             # A node that rejects a request may respond and close the connection before it has read
             # the body.
             return False
@@ -280,7 +280,7 @@ class Exchange:
         )
         try:
             return float(answer.json()["still_ms"]) / 1000 if isinstance(answer, Answer) else None
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             return None
 
 

@@ -196,7 +196,7 @@ class Folder:
             raise Invalid(f"cannot run the hawser program that {self.url} needs: {error}") from None
         try:
             info: dict[str, Any] = dict(json.loads(result.stdout))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             if result.returncode < 0:
                 raise Unavailable(
                     f"cannot open {self.url}: {program} was killed by signal {-result.returncode}"

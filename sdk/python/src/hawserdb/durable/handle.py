@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextvars
 import datetime
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import Any, Generic, Self, TypeVar, cast
 
 from .._client.aio import AsyncAgent, AsyncStreamReader
 from .._client.client import Hawser
@@ -16,9 +16,6 @@ from .._store.streams import URL_TTL, StreamReader, StreamURL
 from . import aio, control, inspection
 from ._journal.journal import agent_of
 from .inspection import RunStatus
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 R = TypeVar("R")
 

@@ -325,4 +325,4 @@ def _describe(record: StepRecord, moment: float) -> str:
 
 
 def _moment(seconds: float) -> datetime.datetime:
-    return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc)
+    return datetime.datetime.fromtimestamp(seconds, datetime.UTC)

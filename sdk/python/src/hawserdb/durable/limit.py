@@ -164,7 +164,7 @@ def _call_with(
     """
     try:
         wanted = signature_of(function).parameters.values()
-    except (TypeError, ValueError):  # some built-in functions have no signature
+    except TypeError, ValueError:  # some built-in functions have no signature
         return function(*args[:1])
     by_keyword = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
     if all(one.name in named and one.kind in by_keyword for one in wanted):

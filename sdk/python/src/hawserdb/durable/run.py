@@ -13,7 +13,7 @@ import math
 import os
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast, overload
+from typing import Any, Generic, ParamSpec, TypeVar, TypeVarTuple, cast, overload
 
 from .._base.errors import Invalid
 from .._client.aio import _throttle
@@ -38,18 +38,14 @@ from ._journal.claim import log
 from ._journal.journal import result_of
 from .stopped import Stopped, Unwound
 
-if TYPE_CHECKING:
-    from typing_extensions import TypeVarTuple, Unpack  # type checkers bundle this module
-
-    Ts = TypeVarTuple("Ts")
-
 __all__ = ["AsyncChildRun", "AsyncRun", "ChildRun", "Run", "Stopped"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
+Ts = TypeVarTuple("Ts")
 When = float | datetime.timedelta | datetime.datetime
 MAX_DURATION = 1e9  # seconds
-LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
+LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.UTC).timestamp()
 
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar(
     "hawserdb run", default=None
@@ -91,8 +87,8 @@ class Run:
     def step(
         self,
         key: str,
-        call: Callable[[Unpack[Ts]], T],
-        *args: Unpack[Ts],
+        call: Callable[[*Ts], T],
+        *args: *Ts,
         once: bool = False,
         retries: int | None = None,
         pause: float = PAUSE,
@@ -558,8 +554,8 @@ class AsyncRun:
     async def step(
         self,
         key: str,
-        call: Callable[[Unpack[Ts]], Awaitable[T]],
-        *args: Unpack[Ts],
+        call: Callable[[*Ts], Awaitable[T]],
+        *args: *Ts,
         once: bool = False,
         retries: int | None = None,
         pause: float = PAUSE,
@@ -573,8 +569,8 @@ class AsyncRun:
     async def step(
         self,
         key: str,
-        call: Callable[[Unpack[Ts]], T],
-        *args: Unpack[Ts],
+        call: Callable[[*Ts], T],
+        *args: *Ts,
         once: bool = False,
         retries: int | None = None,
         pause: float = PAUSE,

@@ -833,7 +833,7 @@ def _code_of(function: Callable[..., Any]) -> str:
     try:
         source = pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()
         return hashlib.sha256(source).hexdigest()[:16]
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return ""
 
 

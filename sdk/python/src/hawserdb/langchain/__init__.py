@@ -176,7 +176,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             return True
         try:
             call = _call_of(request, step)  # only its arguments show that it repeats a refused call
-        except (TypeError, ValueError):  # other middleware has added arguments that are not JSON
+        except TypeError, ValueError:  # other middleware has added arguments that are not JSON
             call = ToolCall(request.tool_call["name"], request.tool_call["id"], [step])
         if self._invocation.is_replaying and Approvals(self._run).has_skipped_question(call):
             # For example, a deploy has removed HumanInTheLoopMiddleware.

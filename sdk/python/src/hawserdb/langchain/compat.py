@@ -12,8 +12,8 @@ from typing import Any
 from .._adapters.compat import LANGCHAIN_CORE
 from .._adapters.release import Release
 
-RELEASE = Release("LangChain", "langchain", "1.7.0")
-LANGGRAPH = Release("LangGraph", "langgraph", "1.3.6")
+RELEASE = Release("LangChain", "langchain", "1.7.2")
+LANGGRAPH = Release("LangGraph", "langgraph", "1.3.7")
 PARTS = {
     f"langchain_core.language_models.BaseChatModel.{name}": "self messages"
     for name in ("generate", "agenerate")

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable
-from typing import Annotated, Any
+from typing import Annotated, Any, NotRequired
 
 from langchain.agents.middleware.types import PrivateStateAttr
 from langchain_core.runnables.config import var_child_runnable_config
 from langgraph.channels import UntrackedValue
-from typing_extensions import NotRequired, TypedDict
+from typing_extensions import TypedDict
 
 from .._engine.operation import AgentCall, AgentStep
 from . import compat

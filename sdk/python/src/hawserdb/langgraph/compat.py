@@ -26,12 +26,15 @@ from typing import Any, TypeVar
 from .._adapters.release import Release
 from .._client.aio import _call
 
-RELEASE = Release("LangGraph", "langgraph", "1.3.6", oldest="1.2")
+RELEASE = Release("LangGraph", "langgraph", "1.3.7", oldest="1.2")
 CHECKPOINT = Release(
     "LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.2", oldest="4.3"
 )
 POSTGRES = Release(
-    "LangGraph's checkpointer for PostgreSQL", "langgraph-checkpoint-postgres", "3.2.0"
+    "LangGraph's checkpointer for PostgreSQL",
+    "langgraph-checkpoint-postgres",
+    "3.3.1",
+    oldest="3.2",
 )
 PYDANTIC = Release("Pydantic", "pydantic", "2.14.4", warns=False)
 
@@ -553,7 +556,7 @@ def new_messages(
 ) -> list[Any]:
     """Create messages as Pydantic's ``model_construct`` does, which is too slow for long lists.
 
-    The long loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes,
+    The long loops run in C. The garbage collector runs only between bytecodes,
     so they cause few collections. Many collections would move the messages to the oldest
     generation, whose collections scan the whole heap.
     """

@@ -104,7 +104,7 @@ def matches(value: Any, wanted: Any) -> bool:
         return (
             isinstance(value, list)
             and len(value) == len(wanted)
-            and all(map(matches, value, wanted))
+            and all(map(matches, value, wanted, strict=True))
         )
     if not isinstance(wanted, Mapping):
         return bool(value == wanted)

@@ -10,7 +10,7 @@ import concurrent.futures
 import inspect
 import logging
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from langchain_core.runnables import RunnableConfig
 
@@ -25,9 +25,6 @@ from ._runs.run import topics_of
 from ._runs.takeover import CRASH_RULE, RETRY, Saver, Takeover
 from .compat import check_release
 from .errors import CannotResume, ConcurrentRun
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 GRACE = 30.0  # default seconds for which a stop waits for the runs in progress
 

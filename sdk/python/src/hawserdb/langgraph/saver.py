@@ -13,7 +13,7 @@ import heapq
 import itertools
 import os
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, cast
+from typing import Any, Literal, Self, cast
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
@@ -78,9 +78,6 @@ from .place import HASHED, Place, many, place_at, place_of, thread_of
 from .record import CARRIED, ChannelVersion, Record, Unpacked, unpack
 from .resumer import Resumer
 from .transcript import load_transcript
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 CONCURRENCY = 8  # the default of resume
 # Seconds that a run waits for another run; the lock of a crashed process expires in that time.

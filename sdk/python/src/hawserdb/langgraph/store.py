@@ -18,7 +18,7 @@ import threading
 import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 from langgraph.store.base import (
     BaseStore,
@@ -56,9 +56,6 @@ from ._memory.namespace import (
 )
 from ._memory.vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, plain_filter, sanitize
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 # Namespaces of up to SMALL bytes are read in batches; larger ones are cached.
 BATCH, SMALL = 100, 64 << 10
@@ -145,7 +142,7 @@ class HawserStore(BaseStore):
 
     def _timestamp(self) -> str:
         """Return the time for created_at and updated_at. The server's store overrides it."""
-        return datetime.datetime.now(datetime.timezone.utc).isoformat()
+        return datetime.datetime.now(datetime.UTC).isoformat()
 
     def _close(self) -> None:
         self.stop_ttl_sweeper()

@@ -69,7 +69,7 @@ def run_agent_streamed(
     The agent runs while you read ``stream_events()``.
     """
 
-    async def results() -> AsyncGenerator[RunResultStreaming, None]:
+    async def results() -> AsyncGenerator[RunResultStreaming]:
         async with _recorder(run, key or agent.name, run_config, stream) as recorder:
             begin: str | list[TResponseInputItem] | RunState[Any] = input
             while True:
@@ -90,7 +90,7 @@ class StreamedRun:
     It has the attributes of the SDK's ``RunResultStreaming``.
     """
 
-    def __init__(self, results: AsyncGenerator[RunResultStreaming, None]) -> None:
+    def __init__(self, results: AsyncGenerator[RunResultStreaming]) -> None:
         self._results = results
         self._result: RunResultStreaming | None = None
 
@@ -103,7 +103,7 @@ class StreamedRun:
             async for result in self._results:
                 self._result = result
                 async with contextlib.aclosing(
-                    cast("AsyncGenerator[StreamEvent, None]", result.stream_events())
+                    cast("AsyncGenerator[StreamEvent]", result.stream_events())
                 ) as events:
                     async for event in events:
                         yield event

@@ -103,7 +103,7 @@ class Kit(Hawser):
 
     def now(self) -> datetime.datetime:
         """Return the node's time, in UTC."""
-        return datetime.datetime.fromtimestamp(self._clock.read(), datetime.timezone.utc)
+        return datetime.datetime.fromtimestamp(self._clock.read(), datetime.UTC)
 
     def until_idle(self, *, timeout: float = TIMEOUT) -> None:
         """Wait until every run of the workers has ended or is waiting.

@@ -50,7 +50,7 @@ def stop_node(folder):
             return (
                 pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
             )
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             return True
 
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):

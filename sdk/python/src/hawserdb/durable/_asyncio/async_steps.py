@@ -281,8 +281,8 @@ class AsyncStep(Step):
         if task not in self._scheduler.deferred:
             return False
         self._scheduler.deferred.remove(task)
-        # From Python 3.11 on, a timeout that ends withdraws its cancellation with Task.uncancel.
-        return not hasattr(task, "cancelling") or task.cancelling() > 0
+        # A timeout that ends withdraws its cancellation with Task.uncancel.
+        return bool(task.cancelling())
 
     async def _deliver(self) -> None:
         """Wait for this step's turn to pass its outcome to the workflow, and record that."""

@@ -20,7 +20,7 @@ import queue
 import sys
 import threading
 import types
-from collections.abc import Awaitable, Callable, Iterable, Iterator, KeysView, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, KeysView, Sequence, Set
 from typing import Any, NamedTuple, Protocol
 
 from ..._engine.labels import MAIN
@@ -198,13 +198,9 @@ def wrap_create_task(loop_class: Any) -> None:
         parent = None if is_driver_task else _parent_in(context_of_run())
         if not parent:
             return create_task(loop, coro, *args, **kwargs)
-        starter = _asyncio_function_in(sys._getframe(1))
-        is_ordered = starter not in _UNORDERED
-        # wait_for starts a task only before Python 3.12. That task shares its parent's label, so
-        # that a run has the same labels after an upgrade of Python.
-        has_own_label = is_ordered and starter != "wait_for"
+        is_ordered = _asyncio_function_in(sys._getframe(1)) not in _UNORDERED
         label = parent.label
-        if has_own_label:
+        if is_ordered:
             label = parent.begin(getattr(coro, "__name__", ""), arguments_of(coro))
         if loop_class is asyncio.BaseEventLoop:
             task = create_task(loop, coro, *args, **kwargs)
@@ -242,21 +238,14 @@ def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
     if not (scope and is_valid and asyncio._get_running_loop()):
         return _original_as_completed(fs, *args, **kwargs)
 
-    def begin() -> SortedTasks:
-        has_order = _has_order(fs)
-        # Start the coroutines in the given order. asyncio would use the order of a set.
-        with contextlib.nullcontext() if has_order else _without_position(scope.labels):
-            tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
-        sorter = _sorter_of(tasks, scope, has_order=has_order)
-        return SortedTasks(
-            tasks, sorter, lambda signals: _original_as_completed(signals, *args, **kwargs)
-        )
-
-    def begin_lazily() -> Iterator[Awaitable[Any]]:
-        yield from begin()
-
-    # Before Python 3.13, the tasks start with the first iteration.
-    return begin_lazily() if inspect.isgeneratorfunction(_original_as_completed) else begin()
+    has_order = _has_order(fs)
+    # Start the coroutines in the given order. asyncio would use the order of a set.
+    with contextlib.nullcontext() if has_order else _without_position(scope.labels):
+        tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
+    sorter = _sorter_of(tasks, scope, has_order=has_order)
+    return SortedTasks(
+        tasks, sorter, lambda signals: _original_as_completed(signals, *args, **kwargs)
+    )
 
 
 def _sorter_of(futures: list[Any], scope: Attempt | Execution, *, has_order: bool) -> Sorter:

@@ -212,32 +212,6 @@ class BaseLoop(_PlatformLoop):
             future.add_done_callback(tenant.tasks.threads.discard)
         return future
 
-    if sys.platform != "win32" and sys.version_info < (3, 14):
-
-        async def _make_subprocess_transport(
-            self, *args: Any, **kwargs: Any
-        ) -> asyncio.SubprocessTransport:
-            """Start a subprocess as asyncio does, but with a child watcher of Hawser's own.
-
-            asyncio takes the watcher from the event loop policy, and uvloop's policy has none.
-            """
-            started = self.create_future()
-            transport_class = asyncio.unix_events._UnixSubprocessTransport  # type: ignore[attr-defined]
-            transport = transport_class(self, *args, waiter=started, **kwargs)
-            on_exit = self._child_watcher_callback  # type: ignore[attr-defined]
-            _child_watcher().add_child_handler(transport.get_pid(), on_exit, transport)
-            try:
-                await started
-            except (Exception, asyncio.CancelledError):
-                transport.close()
-                await transport._wait()
-                raise
-            return transport  # type: ignore[no-any-return]
-
-
-if sys.platform != "win32" and sys.version_info < (3, 14):
-    _child_watcher = functools.cache(asyncio.ThreadedChildWatcher)
-
 
 class RunningCallback(NamedTuple):
     """The callback that the loop is executing, with the run to which it belongs."""

@@ -32,7 +32,7 @@ if not (END_OF_SLEEP and _HAS_WAITER and hasattr(asyncio.tasks, "_GatheringFutur
     raise ImportError(
         f"durable runs do not work with Python {platform.python_version()}: "
         "asyncio lacks futures._set_result_unless_cancelled, Task._fut_waiter or "
-        "tasks._GatheringFuture; upgrade hawserdb, or use Python 3.10 to 3.14"
+        "tasks._GatheringFuture; upgrade hawserdb, or use Python 3.14 or 3.15"
     )
 
 

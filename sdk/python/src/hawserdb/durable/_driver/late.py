@@ -90,7 +90,7 @@ def _amend(
                     change(journal)
                     journal.save(OPEN)
                 return True
-        except (Busy, OwnershipLost):
+        except Busy, OwnershipLost:
             continue
         except HawserError as error:
             if error.retry == "never":

@@ -33,7 +33,7 @@ MAX_FOR_CHILDREN = 3600.0
 MAX_FOR_TASKS = 300.0  # an asyncio task of the workflow waits for something outside of steps
 
 
-def intervals_of(execution: Execution, pause: Pause) -> Generator[float | None, None, None]:
+def intervals_of(execution: Execution, pause: Pause) -> Generator[float | None]:
     """Register a pause, and yield timeouts with which the caller waits for ``pause.woken``.
 
     The generator ends when the pause is due, its message or child is ready, or the process shuts

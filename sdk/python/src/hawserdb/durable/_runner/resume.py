@@ -203,7 +203,7 @@ def _mentions_cleanup(function: Callable[..., Any]) -> bool:
         for first, second in itertools.pairwise(instructions)
         if second.argval == "on_cancel"
     )
-    # From Python 3.13 on, one instruction can load two variables, and then has a tuple of names.
+    # One instruction can load two variables, and then has a tuple of names.
     return any(
         code.co_varnames[0] in (owner if isinstance(owner, tuple) else (owner,)) for owner in owners
     )

@@ -18,7 +18,7 @@ from typing import TypedDict
 from ..._base.cron import Cron
 from ..._base.errors import Invalid
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=UTC)
 MICROSECOND = datetime.timedelta(microseconds=1)
 SECOND = datetime.timedelta(seconds=1)
@@ -192,5 +192,5 @@ def parse(text: str) -> Schedule | None:
         if isinstance(found["period"], str):
             return _CronSchedule(found["period"], since, is_from_now=False)
         return _Interval(found["period"] * SECOND, since, is_from_now=found["from_now"])
-    except (Invalid, ImportError, zoneinfo.ZoneInfoNotFoundError):
+    except Invalid, ImportError, zoneinfo.ZoneInfoNotFoundError:
         return None

@@ -222,7 +222,7 @@ class Worker:
                 delay = self._continue(job, grant)
                 if delay:
                     postpone(grant.own, delay)
-        except (OwnershipLost, Stopped):
+        except OwnershipLost, Stopped:
             pass
         except BaseException as error:  # raised by the workflow, or by the cluster
             if not job.is_abandoned:

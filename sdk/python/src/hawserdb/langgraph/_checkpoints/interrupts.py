@@ -105,5 +105,5 @@ def _text(value: Any) -> str:
         return (
             value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
         )
-    except (TypeError, ValueError):  # such as keys that are not strings
+    except TypeError, ValueError:  # such as keys that are not strings
         return repr(value)

@@ -61,5 +61,5 @@ class Connection(Generic[T]):
 class Ready:
     """The result of ``setup()``. Async programs can await it, and sync programs can ignore it."""
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         yield from ()

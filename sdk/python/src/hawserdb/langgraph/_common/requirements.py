@@ -118,7 +118,7 @@ def _is_too_old(requirement: Requirement) -> bool:
 def _installed(name: str) -> Version | None:
     try:
         return Version(importlib.metadata.version(name) or "")
-    except (importlib.metadata.PackageNotFoundError, InvalidVersion):
+    except importlib.metadata.PackageNotFoundError, InvalidVersion:
         return None
 
 

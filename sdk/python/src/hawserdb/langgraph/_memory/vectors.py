@@ -10,9 +10,8 @@ from __future__ import annotations
 
 import base64
 import math
-import operator
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from langgraph.store.base import IndexConfig, PutOp
 from langgraph.store.base.embed import get_text_at_path
@@ -20,11 +19,6 @@ from langgraph.store.base.embed import get_text_at_path
 from ..._base.errors import Invalid
 
 Vector = Sequence[float]
-
-# Python has math.sumprod since 3.12.
-_dot: Callable[[Vector, Vector], float] = getattr(
-    math, "sumprod", lambda a, b: sum(map(operator.mul, a, b))
-)
 
 
 def texts_of(op: PutOp, config: IndexConfig) -> list[str]:
@@ -65,7 +59,7 @@ def score(query: Vector, vectors: Sequence[str]) -> float | None:
     form = struct.Struct(f"<{len(query)}f")
     return max(
         (
-            _dot(query, form.unpack(data))
+            math.sumprod(query, form.unpack(data))
             for data in map(base64.b64decode, vectors)
             if len(data) == form.size
         ),

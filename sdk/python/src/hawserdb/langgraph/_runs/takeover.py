@@ -163,7 +163,7 @@ class Takeover:
             self.grant.release()
 
 
-def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeover, None, None]:
+def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeover]:
     """Yield open takeovers until no thread is due or a run is drained.
 
     ``wanted`` selects the topics, by default all.

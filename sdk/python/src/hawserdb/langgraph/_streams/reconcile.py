@@ -79,7 +79,7 @@ class Reconciler:
         try:
             with self._shown.lock:
                 yield
-        except (ConcurrentRun, Fenced, OwnershipLost):
+        except ConcurrentRun, Fenced, OwnershipLost:
             pass  # the thread's new writer reconciles the stream
         except HawserError as error:
             message = (

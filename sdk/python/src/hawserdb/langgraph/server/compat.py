@@ -23,7 +23,7 @@ from ..._adapters.compat import LANGCHAIN_CORE
 from ..._adapters.release import Release
 from ..compat import MISSING, RUNTIME
 
-LANGGRAPH = Release("LangGraph", "langgraph", "1.3.6", oldest="1.2.21")
+LANGGRAPH = Release("LangGraph", "langgraph", "1.3.7", oldest="1.2.21")
 SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.10")
 
 # A key in a factory's config. Factories that were written for LangGraph's server read it.
@@ -401,7 +401,7 @@ class _NoSave:
             raise AttributeError("_put_checkpoint_fut")
         return self
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         yield from ()
 
     def result(self) -> None:

@@ -126,7 +126,7 @@ class Locator:
             if error.status_code >= HTTPStatus.TOO_MANY_REQUESTS:
                 raise
             return None
-        except (LookupError, PermissionError, TypeError, ValueError):  # as from namespace[0]
+        except LookupError, PermissionError, TypeError, ValueError:  # as from namespace[0]
             return None
 
     async def _adds(self, prefix: Namespace, request: StoreRequest) -> bool:

@@ -192,9 +192,9 @@ async def _denies_everything(handler: Any) -> bool:
     """Report whether a handler denies without reading its arguments."""
     try:
         return await handler(ctx=_Unreadable(), value=_Unreadable()) is False
-    except (Auth.exceptions.HTTPException, HTTPException, AssertionError):
+    except Auth.exceptions.HTTPException, HTTPException, AssertionError:
         return True
-    except (_WasRead, Exception):
+    except _WasRead, Exception:
         return False
 
 

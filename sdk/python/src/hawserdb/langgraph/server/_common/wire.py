@@ -142,7 +142,7 @@ def new_id() -> str:
 
 def timestamp_of(seconds: float) -> str:
     """Convert seconds since 1970 to a timestamp that sorts as text."""
-    moment = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc)
+    moment = datetime.datetime.fromtimestamp(seconds, datetime.UTC)
     return moment.isoformat(timespec="microseconds")
 
 
@@ -161,7 +161,7 @@ def is_equal(a: Any, b: Any) -> bool:
     if isinstance(a, dict) and isinstance(b, dict):
         return a.keys() == b.keys() and all(is_equal(a[key], b[key]) for key in a)
     if isinstance(a, list) and isinstance(b, list):
-        return len(a) == len(b) and all(map(is_equal, a, b))
+        return len(a) == len(b) and all(map(is_equal, a, b, strict=True))
     return isinstance(a, bool) == isinstance(b, bool) and bool(a == b)
 
 
@@ -229,7 +229,7 @@ def exact(fields: Mapping[str, Any], name: str) -> Json:
     for key, value in fields.items():
         try:
             found[str(key)] = json.loads(json.dumps(value, default=_json_form, allow_nan=False))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise HTTPException(
                 500, f"{key!r} in {name} has no JSON form; convert it to a string in the handler"
             ) from None

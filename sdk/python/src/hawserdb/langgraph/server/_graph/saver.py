@@ -321,7 +321,7 @@ class ServerSaver(StepsSaver):
             for info in self.hawser.agents(self.agent(thread_id).name)
             if info.version
         )
-        return max(times, default=datetime.datetime.min.replace(tzinfo=datetime.timezone.utc))
+        return max(times, default=datetime.datetime.min.replace(tzinfo=datetime.UTC))
 
     def origins(self, thread_id: str) -> Sequence[str]:
         """Return the ids of the server's threads that have saved a thread's checkpoints."""
@@ -414,7 +414,7 @@ class ServerStore(HawserStore):
 
     def _timestamp(self) -> str:
         seconds = cluster_clock(self.hawser)()
-        return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat()
+        return datetime.datetime.fromtimestamp(seconds, datetime.UTC).isoformat()
 
 
 def cluster_clock(hawser: Any) -> Callable[[], float]:

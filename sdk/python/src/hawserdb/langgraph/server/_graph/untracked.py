@@ -87,7 +87,7 @@ def _is_same(value: Any, given: object) -> bool:
             _is_same(value[key], item) for key, item in given.items()
         )
     if isinstance(given, list):
-        return len(value) == len(given) and all(map(_is_same, value, given))
+        return len(value) == len(given) and all(map(_is_same, value, given, strict=True))
     return bool(value == given)
 
 

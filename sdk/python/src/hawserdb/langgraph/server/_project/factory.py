@@ -187,7 +187,7 @@ def typed_context(schema: Any, context: Json, configurable: Json) -> object:
             *(field.name for field in dataclasses.fields(schema)),
         ]
         return schema(**_accepted(schema, pick(configurable, names)))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
 
 

@@ -160,7 +160,7 @@ def _messages(value: object) -> list[BaseMessage]:
     """Return the messages in a value of a state, or an empty list if it has another form."""
     try:
         return convert_to_messages(listed(value))
-    except (ValueError, TypeError, KeyError, NotImplementedError):
+    except ValueError, TypeError, KeyError, NotImplementedError:
         return []
 
 

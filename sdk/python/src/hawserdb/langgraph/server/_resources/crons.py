@@ -61,7 +61,7 @@ ON_TIME = 3.0
 def _zone(cron: StoredCron) -> datetime.tzinfo:
     try:
         return zoneinfo.ZoneInfo(cron["timezone"]) if cron["timezone"] else UTC
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         raise HTTPException(422, "timezone must be an IANA name, such as Europe/Paris") from None
 
 
@@ -75,7 +75,7 @@ def _end(cron: StoredCron) -> float:
     try:
         end = datetime.datetime.fromisoformat(cron["end_time"].replace("Z", "+00:00"))
         return end.replace(tzinfo=end.tzinfo or _zone(cron)).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise HTTPException(422, "end_time must be a time such as 2030-01-01T00:00:00Z") from None
 
 

@@ -5,13 +5,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypedDict
+from typing import NotRequired, TypedDict
 
 from .._common.wire import Json
 from .attribution import Attributed
-
-if TYPE_CHECKING:
-    from typing_extensions import NotRequired
 
 
 class AssistantVersion(TypedDict):

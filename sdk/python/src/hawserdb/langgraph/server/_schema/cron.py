@@ -5,14 +5,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal
+from typing import Literal, NotRequired
 
 from .._common.wire import Json
 from .attribution import Attributed
 from .run import RepeatableOptions, StoredCaller
-
-if TYPE_CHECKING:
-    from typing_extensions import NotRequired
 
 
 class CronPayload(RepeatableOptions, total=False):

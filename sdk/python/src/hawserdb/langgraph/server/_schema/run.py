@@ -5,13 +5,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Literal, TypedDict
+from typing import Any, Literal, NotRequired, TypedDict
 
 from .._common.traces import TraceContext
 from .._common.wire import Json, listed
-
-if TYPE_CHECKING:
-    from typing_extensions import NotRequired
 
 RunStatus = Literal["pending", "running", "success", "error", "timeout", "interrupted"]
 RunProtocol = Literal["run", "thread"]

@@ -10,14 +10,11 @@ and attempts.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal, TypedDict, TypeGuard
+from typing import Literal, NotRequired, TypedDict, TypeGuard
 
 from .._common.wire import Json
 from .attribution import Attributed
 from .run import RunOutcome
-
-if TYPE_CHECKING:
-    from typing_extensions import NotRequired
 
 ThreadStatus = Literal["idle", "busy", "interrupted", "error"]
 CancelAction = Literal["interrupt", "rollback"]

@@ -345,5 +345,5 @@ class EventDecoder:
         agent: Any = self._records.agent("large", self._thread_id, mode)
         try:
             return str(await agent.load(version=content, as_=bytes), "utf-8")
-        except (NotFound, VersionGone):
+        except NotFound, VersionGone:
             return ""

@@ -72,7 +72,7 @@ class Excuses:
             self._excuse(key)
         try:
             yield
-        except (asyncio.CancelledError, Fenced, OwnershipLost, OutcomeUnknown, Unavailable):
+        except asyncio.CancelledError, Fenced, OwnershipLost, OutcomeUnknown, Unavailable:
             self._excuse(key)
             raise
         finally:
