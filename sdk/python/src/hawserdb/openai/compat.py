@@ -21,8 +21,8 @@ from typing import Any, TypeVar, cast
 
 from .._adapters.release import Release
 
-RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.28.0", oldest="0.24")
-CLIENT = Release("OpenAI's client", "openai", "3.76.1", warns=False)
+RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.30.0", oldest="0.24")
+CLIENT = Release("OpenAI's client", "openai", "3.80.0", warns=False)
 _RUN_LOOP_FUNCTIONS = (
     *(
         "response_terminal_failure_error",
@@ -143,6 +143,9 @@ class Snapshot:
     items: list[TResponseInputItem]
     complete: bool
     replace_suffix: Callable[[int, list[TResponseInputItem]], Awaitable[bool]]
+    # Row numbers of the SDK's AdvancedSQLiteSession. Its other sessions leave them unset too.
+    replacement_tail: None = None
+    tail_id: None = None
 
 
 def add_session_hooks(kind: Any, snapshot: Callable[..., Awaitable[Snapshot | None]]) -> None:
