@@ -206,13 +206,19 @@ def embed(texts: Any) -> list[list[float]]:
     return [[3 * numbers.random() - 1 for _ in range(384)] for numbers in map(random.Random, texts)]
 
 
+def langgraph_warns() -> pytest.WarningsRecorder:
+    """Expect the deprecated call with which LangGraph inspects an embedding function."""
+    return pytest.warns(DeprecationWarning, match="asyncio.iscoroutinefunction")
+
+
 def test_finds_by_meaning_what_the_store_in_memory_finds(store: HawserStore) -> None:
     """One namespace is large enough to be cached; another process changes it between searches."""
     index: Any = {"embed": embed, "dims": 384, "fields": ["title", "parts[*]"]}
-    writer, reader = (
-        HawserStore(store.hawser, prefix=store._prefix, index=index) for _ in range(2)
-    )
-    reference = InMemoryStore(index=index)
+    with langgraph_warns():
+        writer, reader = (
+            HawserStore(store.hawser, prefix=store._prefix, index=index) for _ in range(2)
+        )
+        reference = InMemoryStore(index=index)
     for turn in range(2):
         values = [
             {"title": f"title {n} {turn}", "parts": [f"a {n}", f"b {n}"], "even": n % 2 == 0}
@@ -244,7 +250,9 @@ def test_finds_by_meaning_what_the_store_in_memory_finds(store: HawserStore) -> 
 
 def test_tells_of_embeddings_that_do_not_fit(store: HawserStore) -> None:
     def with_model(model: Any) -> HawserStore:
-        return HawserStore(store.hawser, prefix=store._prefix, index={"embed": model, "dims": 2})
+        index: Any = {"embed": model, "dims": 2}
+        with langgraph_warns():
+            return HawserStore(store.hawser, prefix=store._prefix, index=index)
 
     with pytest.raises(Invalid, match="0 vectors for 1 texts"):
         with_model(lambda _: []).put(("n",), "a", {})
