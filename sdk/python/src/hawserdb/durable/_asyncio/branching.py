@@ -198,9 +198,13 @@ def wrap_create_task(loop_class: Any) -> None:
         parent = None if is_driver_task else _parent_in(context_of_run())
         if not parent:
             return create_task(loop, coro, *args, **kwargs)
-        is_ordered = _asyncio_function_in(sys._getframe(1)) not in _UNORDERED
+        starter = _asyncio_function_in(sys._getframe(1))
+        is_ordered = starter not in _UNORDERED
+        # wait_for starts a task only if it has no time to wait. That task shares its parent's
+        # label, so that the timeout does not change the labels of a run.
+        has_own_label = is_ordered and starter != "wait_for"
         label = parent.label
-        if is_ordered:
+        if has_own_label:
             label = parent.begin(getattr(coro, "__name__", ""), arguments_of(coro))
         if loop_class is asyncio.BaseEventLoop:
             task = create_task(loop, coro, *args, **kwargs)
