@@ -14,6 +14,7 @@ import functools
 from collections.abc import Hashable, Iterator, Sequence
 
 from .calls import identity_of_call
+from .journal import short_digest
 from .labels import ANY, UNNUMBERED, label_of
 from .operation import Kind, Operation
 from .records import (
@@ -25,6 +26,8 @@ from .records import (
     only,
 )
 from .waits import identity_of
+
+MAX_MIDDLEWARE = 16  # the max depth of the nested tasks that _labels_of_writer considers
 
 
 def exchange_question(name: str) -> str:
@@ -124,16 +127,33 @@ class EqualRequests:
     def exchanged(self, key: str, op: Operation) -> str:
         """Note that ``op`` uses a key. If equal requests swap outcomes, return their first key."""
         record = self._records.get(key, {})
-        if "agent" in record:
+        if "agent" in record or not (record or self._foreign):
             return ""
-        is_foreign = bool(record) and label_of(record) not in (op.branch.label, ANY)
+        own = _labels_of_writer(op.branch.label)
+        is_foreign = bool(record) and label_of(record) not in (*own, ANY)
         if is_foreign and key in self._contested:
             return self._contested[key]
         if not has_outcome(record):
-            return self._foreign.pop((op.branch.label, op.args), "")
+            taken = (self._foreign.pop((label, op.args), "") for label in own)
+            return next(filter(None, taken), "")
         if is_foreign:
             self._foreign[label_of(record), op.args] = key
         return ""
+
+
+def _labels_of_writer(label: str) -> list[str]:
+    """Return the labels under which a branch may have recorded the request of an agent.
+
+    With LangSmith before 0.19 and Python before 3.14, LangChain calls each middleware in a nested
+    task. Such a task has a label from BranchLabels, and later releases do not start it.
+    """
+    labels = [label]
+    for hook in ("awrap_model_call", "awrap_tool_call"):
+        nested = label
+        for _ in range(MAX_MIDDLEWARE):
+            nested = short_digest(f"{nested} {hook}") + ".0"
+            labels.append(nested)
+    return labels
 
 
 def _identity_of(key: str, record: StepRecord) -> Hashable:
