@@ -82,9 +82,15 @@ def test_the_other_samples_run(hawser: testing.Server, monkeypatch: pytest.Monke
     names["graph"].invoke({"messages": ["hello"]}, config)
     names["saver"] = names["graph"].checkpointer
     eval(blocks("langgraph.md", "python")[2].partition("#")[0], names).stop()
-    for page in ("frameworks/langgraph-memory.md", "reference/langgraph.md"):
+
+    def run_samples(page: str) -> None:
         for block in blocks(page, "python"):
             exec(compile(block, page, "exec"), names)
+
+    # LangGraph inspects an embedding function with a deprecated call.
+    with pytest.warns(DeprecationWarning, match="asyncio.iscoroutinefunction"):
+        run_samples("frameworks/langgraph-memory.md")
+    run_samples("reference/langgraph.md")
     assert names["store"].stop_ttl_sweeper()
     assert names["pay"]({}) == {"messages": ["receipt of order-1"]}
     assert names["graph"].get_state(config).values["messages"][:3] == ["hello", "answer 1", "hello"]
