@@ -6,7 +6,7 @@
 # Node.js, Deno and Bun. Deno and Bun come from npm, and are kept in the folder $1.
 set -euo pipefail
 cd "$(dirname "$0")/../sdk/typescript"
-runtimes=(deno@2.9.6 bun@1.5.0)
+runtimes=(deno@2.9.10 bun@1.5.0)
 
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT

@@ -24,7 +24,7 @@ const common = {
 
 if (tests) {
   const entryPoints = (await readdir("test")).filter((name) => /\.(test|long|run)\.ts$/.test(name)).map((name) => `test/${name}`);
-  await build({ ...common, entryPoints, platform: "node", target: "node20", packages: "external", sourcemap: "inline" });
+  await build({ ...common, entryPoints, platform: "node", target: "node26", packages: "external", sourcemap: "inline" });
 } else {
   const { metafile } = await build({
     ...common,

@@ -8,6 +8,6 @@ import { model, runAgent } from "./program.js";
 
 test("an agent runs beside msw", async (t) => {
   const mock = setupServer(http.get(model.origin + model.path, () => HttpResponse.json(model.reply)));
-  mock.listen({ onUnhandledRequest: "bypass" });
+  mock.listen({ onUnhandledFrame: "bypass" });
   await runAgent(t);
 });

@@ -47,7 +47,7 @@ async function search(page: Page, query: string): Promise<string[]> {
   const ids: string[] = [];
   const log = page.getByRole("region", { name: "Log" });
   const older = log.getByRole("link", { name: "Older" });
-  for (let address: string | null = `#/transactions?${query}`; address; ) {
+  for (let address: string | null = `#/transactions?${query}`; address;) {
     await page.goto("about:blank");
     await page.goto(`${cluster.url}/${address}`);
     await log.locator("table, p:not([role])").first().waitFor();

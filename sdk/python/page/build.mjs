@@ -26,7 +26,7 @@ const common = { bundle: true, format: "esm", outdir: folder, logLevel: "warning
 
 if (process.argv.includes("--tests")) {
   const entryPoints = (await readdir("test")).filter((name) => /\.(test|long|run)\.ts$/.test(name)).map((name) => `test/${name}`);
-  await build({ ...common, entryPoints, platform: "node", target: "node20", packages: "external", sourcemap: "inline" });
+  await build({ ...common, entryPoints, platform: "node", target: "node26", packages: "external", sourcemap: "inline" });
 } else {
   const target = ["chrome123", "firefox121", "safari17.5"];
   const { metafile } = await build({

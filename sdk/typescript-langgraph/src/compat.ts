@@ -3,7 +3,7 @@
 
 // Every use of the private parts of LangGraph.js.
 //
-// Tested with @langchain/langgraph 1.7.5, @langchain/core 1.5.1.
+// Tested with @langchain/langgraph 1.8.3, @langchain/core 1.5.7.
 //
 // - LangGraph removes a run's breakpoints from the config before it calls a checkpointer or a
 //   callback, so this module wraps the method that does so. A probe first checks that method.
@@ -123,7 +123,7 @@ export function exposeBreakpoints(graph: object): void {
   if (!owner || found?.[positions.before] !== probe.interruptBefore || found[positions.after] !== probe.interruptAfter) {
     throw new TypeError(
       "takeover cannot read the breakpoints of this release of LangGraph, because its method Pregel._defaults has changed. " +
-        "The tested release is 1.7.5; upgrade @hawserdb/langgraph, or run: npm install @langchain/langgraph@1.7.5",
+        "The tested release is 1.8.3; upgrade @hawserdb/langgraph, or run: npm install @langchain/langgraph@1.8.3",
     );
   }
   wrapped.add(owner);

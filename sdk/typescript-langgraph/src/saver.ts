@@ -496,7 +496,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     const places = await this.#locations(this.#names(config));
     for (const name of places.keys()) lists.push(newestFirst(this.hawser.agent(name), getCheckpointId(config)));
     const found = merge(lists);
-    for (let isOver = false; !isOver && rest > 0; ) {
+    for (let isOver = false; !isOver && rest > 0;) {
       const some: Found[] = [];
       while (some.length < Math.min(rest, batch)) {
         const { value } = await found.next();

@@ -154,7 +154,7 @@ export async function* unfinished(threads: Threads, graph: Graph | undefined): A
   const end = performance.now() + (queues.some(({ running }) => running > 0) ? ttl + 1000 : 0);
   const held = new Set<Takeover>(); // keeps the claims of skipped threads, which would otherwise be due again at once
   try {
-    for (let i = 0; i < queues.length; ) {
+    for (let i = 0; i < queues.length;) {
       const topics = queues.slice(i, i + maxTopics).map(({ topic }) => topic);
       const wait = Math.ceil(Math.min(Math.max(end - performance.now(), 0), longPoll));
       const [claim] = await claimTopics(hawser, { prefix, topics, count: 1, ttl, wait });

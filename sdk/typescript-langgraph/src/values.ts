@@ -92,7 +92,7 @@ function decrypted(cipher: Cipher, value: Value): Piece[] {
  */
 function cut(data: Buffer, known: Piece[], cipher: Cipher): Piece[] {
   const pieces: Piece[] = [];
-  for (let at = 0, next = 0; at < data.length; ) {
+  for (let at = 0, next = 0; at < data.length;) {
     const found = find(data, at, known, next);
     for (let end: number; at < found.begin; at = end) {
       end = Math.min(at + (at > 0 ? others : first), found.begin);

@@ -17,7 +17,7 @@ it("has another process continue the example after kill -9", async () => {
   let isKilled = false;
   // Restart the worker until it succeeds. It exits with an error when it is killed, and also when
   // it loses the thread after a long stall.
-  for (let code: number | null = null; code !== 0; ) {
+  for (let code: number | null = null; code !== 0;) {
     const env = { ...process.env, HAWSER_URL: hawser.url };
     const worker = spawn(process.execPath, [program, "50"], { env, stdio: ["ignore", "pipe", "inherit"] });
     createInterface({ input: worker.stdout }).on("line", (line) => {

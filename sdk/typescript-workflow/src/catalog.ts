@@ -131,7 +131,7 @@ export class Catalog {
    */
   async #read(tags: string[], first: string, limit: number, matches: (version: Version, key: string) => boolean) {
     const found: Match[] = [];
-    for (let page = first; ; ) {
+    for (let page = first; ;) {
       const query = { prefix: this.#runs, tag: tags, limit: Math.min(limit + 2, maxPage), page: page || undefined };
       const { agents, next } = (await this.#hawser.call("GET", "agents", { query })).json() as {
         agents: AgentInfo[];

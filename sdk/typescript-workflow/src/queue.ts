@@ -7,7 +7,7 @@
 // job's lock, and a request from outside cannot forge a message.
 
 import { WorkflowWorldError } from "@workflow/errors";
-import type { MessageId, Queue, QueuePayload, ValidQueueName } from "@workflow/world";
+import type { MessageId, Queue, QueuePayload, ValidQueueName, WorkflowInvokePayload } from "@workflow/world";
 import { type Hawser, hasCode } from "hawserdb";
 import { decodeRow, type Job, type Jobs, nameOf, type RestartingWork } from "hawserdb/records";
 import { currentDelivery, Delivery } from "./delivery.js";
@@ -74,8 +74,11 @@ class Refusal extends Error {}
 /** Returns the topic of a deployment's jobs. */
 export const topicOf = (deployment: string) => (deployment === defaultDeployment ? undefined : deployment);
 
+/** Reports whether a message belongs to a run. A health check does not, although it may name one. */
+const isOfRun = (message: QueuePayload): message is WorkflowInvokePayload => "runId" in message && !("__healthCheck" in message);
+
 /** Returns the id of the run to which a message belongs. */
-export const runIdOf = (message: QueuePayload) => ("__healthCheck" in message ? undefined : message.runId);
+export const runIdOf = (message: QueuePayload) => (isOfRun(message) ? message.runId : undefined);
 
 /** Returns a queue that keeps its messages as jobs. */
 export function createQueue(context: QueueContext): Queue {
@@ -116,7 +119,7 @@ export function createQueue(context: QueueContext): Queue {
 function withKeyId(message: QueuePayload, keys: Keys): QueuePayload {
   // Given the id of a new run, the target of a health check would choose the secret.
   if ("__healthCheck" in message) return { ...message, runId: undefined };
-  if (!message.runInput || !keys.currentId) return message;
+  if (!isOfRun(message) || !message.runInput || !keys.currentId) return message;
   return { ...message, runInput: { ...message.runInput, executionContext: keys.stamp(message.runInput.executionContext) } };
 }
 
@@ -174,7 +177,7 @@ async function deliver(context: DeliveryContext, name: string, delivery: Deliver
         `a server of ${deployment} got a message for ${topic}; $WORKFLOW_LOCAL_BASE_URL must reach only one deployment`,
       );
     }
-    if ("__healthCheck" in message) return;
+    if (!isOfRun(message)) return;
     // The runtime would make such a message wait for the running step, in a slot that an awaited run may need.
     const isRunningStep = ({ runId, runningSteps }: Delivery) =>
       runId === message.runId && runningSteps.has(message.stepId ?? "");
@@ -195,7 +198,7 @@ async function deliver(context: DeliveryContext, name: string, delivery: Deliver
   // The runtime skips a step that another message is starting in this process. If that attempt fails, its
   // retry has the key of the skipping message, and is not queued. So a step's message stays until the step ends.
   async function hasSkippedStep(message: QueuePayload): Promise<boolean> {
-    if ("__healthCheck" in message || !message.stepId || delivery.endedSteps.has(message.stepId)) return false;
+    if (!isOfRun(message) || !message.stepId || delivery.endedSteps.has(message.stepId)) return false;
     return awaitsStep(message.runId, message.stepId);
   }
 

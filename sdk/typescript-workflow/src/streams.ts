@@ -105,7 +105,7 @@ class Stream extends Remembered {
     return this.inTurn(async () => {
       const chunks = await encode();
       this.#last ??= await this.pageOf();
-      for (let first = -1; first !== this.#last; ) {
+      for (let first = -1; first !== this.#last;) {
         first = this.#last;
         await new Rows<Page[number]>(this.#hawser, this.prefix, () => labels).change(String(first), async (page) => {
           if (first === 0 && page.length === 0) await begin();

@@ -26,7 +26,7 @@ import {
 /** Returns the ids of all pages. */
 async function listed(world: World, { pagination, ...filter }: ListWorkflowRunsParams = {}): Promise<string[]> {
   const ids = [];
-  for (let cursor = {}; ; ) {
+  for (let cursor = {}; ;) {
     const page = await world.runs.list({ ...filter, resolveData: "none", pagination: { limit: 2, ...pagination, ...cursor } });
     ids.push(...page.data.map(({ runId }) => runId));
     if (!page.hasMore) return ids;

@@ -79,9 +79,9 @@ describe("a slow request stays open during its retry", { concurrency: true }, ()
         (answer) => answer.headers.get("Request"),
         (error) => error.code,
       );
-      const [{ socket }, first] = (await requests.next()).value;
+      const [{ socket }, first] = (await requests.next()).value ?? [];
       const firstClosed = once(socket, "close");
-      const [, retry] = (await requests.next()).value;
+      const [, retry] = (await requests.next()).value ?? [];
       const retryClosed = once(retry, "close");
       first.writeHead(status, { Request: "first", Connection: "close" }).end('{"code": "not_found", "retry": "never"}');
       await firstClosed;

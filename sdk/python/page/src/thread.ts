@@ -79,7 +79,7 @@ export async function checkUnchanged(client: Client, shown: Stop, signal: AbortS
 
 /** Calls `show` after each change, until the thread has no open run. */
 export async function follow(client: Client, thread: string, signal: AbortSignal, show: (view: View) => void): Promise<void> {
-  for (let followed = ""; ; ) {
+  for (let followed = ""; ;) {
     // This read comes first, so that a run that begins later cannot pass `checkUnchanged` unseen.
     const [lastRun] = await client.runs.list(thread, { limit: 1, signal });
     const isOpen = lastRun?.status === "pending" || lastRun?.status === "running";

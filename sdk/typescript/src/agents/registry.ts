@@ -264,7 +264,7 @@ export class Service {
     let failure: unknown = Object.assign(new Error(detail), { transient: true });
     let slowBefore = Number.NEGATIVE_INFINITY; // a call that started before this time and has not returned counts as failed
     try {
-      for (let tries = 0; ; ) {
+      for (let tries = 0; ;) {
         if (left.length > 0 && tries++ < maxTries) {
           const instance = await this.#pick(left, key);
           signal.throwIfAborted();

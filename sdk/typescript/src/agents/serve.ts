@@ -320,7 +320,7 @@ class DueRunner<S> extends Runner<S> {
     this.#keepInVotes(version.labels);
     this.voter?.start({ isServed: true });
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
-    for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end; ) {
+    for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end;) {
       const woke = await this.#isWakeNext();
       const first = this.#firstMessage()?.number ?? 0;
       if (!(woke || first || this.#isUnfinished)) return this.#dropAnswers();

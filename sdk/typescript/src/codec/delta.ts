@@ -74,7 +74,7 @@ export function apply(base: Bytes, delta: Bytes): Bytes {
   let inserted = delta.length - literals;
   const end = inserted;
   let copied = 0;
-  for (at += 4; at < end; ) {
+  for (at += 4; at < end;) {
     const insert = number();
     add(delta.subarray(inserted, inserted + insert));
     inserted += insert;
@@ -98,7 +98,7 @@ function* copies(base: Bytes, state: Bytes, known: readonly Copy[], probes: { le
   for (const copy of [...known, { source: base.length, target: state.length, size: 0 }]) {
     if (known.length === 0 || Math.min(copy.source - from, copy.target - to) >= minSearched) {
       const [before, after] = [base.subarray(from, copy.source), state.subarray(to, copy.target)];
-      for (let at = 0, done = 0; done < after.length; ) {
+      for (let at = 0, done = 0; done < after.length;) {
         const { start, insert, same } = nextCopy(before, at, after, done, probes);
         if (same > 0) yield { source: from + start, target: to + done + insert, size: same };
         at = start + same;

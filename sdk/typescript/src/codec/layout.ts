@@ -149,7 +149,7 @@ class Writer {
    * `blocks`. The JSON size of each block determines the number of items in the next.
    */
   #blocks(brackets: Brackets, members: unknown[], from: number, to: number, blocks: Block[]): void {
-    for (let done = from, count = limits.firstItems; done < to; ) {
+    for (let done = from, count = limits.firstItems; done < to;) {
       const length = Math.min(count * stride(brackets), to - done);
       const run = Array.from({ length }, (_, i) => members[done + i]);
       const container = brackets === "{}" ? objectOf(run) : run.map((item, i) => withKey(item, String(done + i)));

@@ -237,7 +237,7 @@ async function acquire(
   let held = new Hold(name, options.ttl ?? timing.ttl);
   try {
     let warnAfter = Number.isFinite(options.timeout) ? Number.POSITIVE_INFINITY : selfDeadlockDelay;
-    for (let late = 0; ; ) {
+    for (let late = 0; ;) {
       const rest = (options.timeout ?? Number.POSITIVE_INFINITY) - since(began);
       const wait = Math.round(Math.min(Math.max(rest, 0), longPoll, warnAfter));
       if (held.left <= 0) {

@@ -484,7 +484,7 @@ export class Agent {
   receive(options: ReceiveOptions): Promise<Message | undefined>;
   async receive({ timeout = Number.POSITIVE_INFINITY, signal }: ReceiveOptions = {}): Promise<Message | undefined> {
     const end = performance.now() + timeout;
-    for (let after = this.#taken; ; ) {
+    for (let after = this.#taken; ;) {
       const remaining = Math.max(end - performance.now(), 0);
       const found = await this.inbox(after, Math.min(remaining, longPoll), signal);
       for (const message of found) {

@@ -127,7 +127,7 @@ export async function loadAll(db: Connection, wanted: VersionRef[], hasNewToken 
   const { body } = await db.call("POST", "states", { body: JSON.stringify({ get, deltas: true }) });
   const states: unknown[] = [];
   let state: Bytes = new Uint8Array();
-  for (let at = 0; states.length < wanted.length; ) {
+  for (let at = 0; states.length < wanted.length;) {
     const { problem, delta, begin, end, ...found } = partAt(body, at);
     at = end;
     if (!problem) {
