@@ -117,8 +117,8 @@ export function createQueue(context: QueueContext): Queue {
 
 /** Returns a message in which the process that starts a run determines the run's secret. */
 function withKeyId(message: QueuePayload, keys: Keys): QueuePayload {
-  // Given the id of a new run, the target of a health check would choose the secret.
-  if ("__healthCheck" in message) return { ...message, runId: undefined };
+  // Given the id of a new run, the target of a health check would choose the secret. Older runtimes call it `runId`.
+  if ("__healthCheck" in message) return { ...message, probeRunId: undefined, runId: undefined };
   if (!isOfRun(message) || !message.runInput || !keys.currentId) return message;
   return { ...message, runInput: { ...message.runInput, executionContext: keys.stamp(message.runInput.executionContext) } };
 }

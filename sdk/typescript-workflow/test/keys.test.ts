@@ -91,6 +91,15 @@ test("a server without a run's secret leaves the run waiting, until the secret i
   assert.deepEqual(handled.sort(), expected);
 });
 
+test("a health check names no run, so that its target does not choose the secret of a new run", async () => {
+  const starter = await withKeys("prober", newSecret, () => worldOf("probe"));
+  await starter.queue(queueName, { __healthCheck: true, correlationId: "check", probeRunId: "wrun_new", runId: "wrun_new" });
+  const [job = ""] = await namesBelow("probe/queue");
+  const stored = new TextDecoder().decode(await hawser.agent(job).load<Uint8Array>());
+  assert.match(stored, /__healthCheck/);
+  assert.doesNotMatch(stored, /wrun_new/);
+});
+
 test("the chunks of an encrypted run's streams are encrypted, also before the run exists", async () => {
   const writer = await withKeys("writer", oldSecret, () => worldOf("bytes"));
   const reader = await withKeys("reader", `${newSecret}\n${oldSecret}`, () => worldOf("bytes"));
