@@ -139,7 +139,8 @@ test("MessagePack", () => {
 
 test("numbers and text stay what they are", () => {
   const value = parse('{"fence":7711720922222166019}') as { fence: unknown };
-  if (value.fence instanceof Exact) assert.equal(value.fence.digits, "7711720922222166019"); // Node.js 20 does not expose the source text
+  assert.ok(value.fence instanceof Exact);
+  assert.equal(value.fence.digits, "7711720922222166019");
   assert.deepEqual(parse('{"a":1}\n{"a":2}\n'), [{ a: 1 }, { a: 2 }]);
   assert.equal(parse("{"), undefined);
   assert.equal(readText(new TextEncoder().encode("né").subarray(0, 2)), "n");

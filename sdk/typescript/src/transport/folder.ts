@@ -54,7 +54,7 @@ export class Folder {
 
   constructor(given: string | FolderSettings) {
     if (!builtin?.("node:child_process")) {
-      throw invalid("a file: URL needs Node.js 20.16 or later, Deno or Bun, because it starts a program");
+      throw invalid("a file: URL needs Node.js, Deno or Bun, because it starts a program");
     }
     this.settings = typeof given === "string" ? { url: given.trim(), base: workingDirectory() } : { ...given };
   }
