@@ -85,7 +85,7 @@ def adapters() -> list[str]:
 def run_npm(folder: Path, *arguments: str) -> None:
     """Run npm in a folder, with its output on stderr."""
     npm = shutil.which("npm") or sys.exit(
-        "building the npm packages requires Node.js 20 or newer, with npm"
+        "building the npm packages requires Node.js 26 or newer, with npm"
     )
     subprocess.run([npm, *arguments, "--loglevel=error"], cwd=folder, stdout=sys.stderr, check=True)
 

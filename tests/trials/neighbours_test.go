@@ -62,16 +62,16 @@ var works = []work{
 		t.Helper()
 		n.saved++
 		begin := time.Now()
-		n.hawser(t, "state", "save", fmt.Sprintf("large/%d", n.saved), "-f", n.large, "--timeout", "50s")
+		n.hawser(t, "state", "save", fmt.Sprintf("large/%d", n.saved), "-f", n.large, "--timeout", "50s") //nolint:contextcheck // the command must finish
 		t.Logf("the large state was saved in %v", time.Since(begin).Round(100*time.Millisecond))
 	}},
 	{"an archive is saved", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
-		n.hawser(t, "snapshot", "save", filepath.Join(n.Dir, "archive"), "--force", "--prefix", "large")
+		n.hawser(t, "snapshot", "save", filepath.Join(n.Dir, "archive"), "--force", "--prefix", "large") //nolint:contextcheck // the command must finish
 	}},
 	{"versions are verified", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
-		n.Want(t, 0, "", "state", "verify", "large")
+		n.Want(t, 0, "", "state", "verify", "large") //nolint:contextcheck // the command must finish
 	}},
 	{"a node catches up", nil, catchUp},
 	{"retention removes versions", makeOld, removeOld},

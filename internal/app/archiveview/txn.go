@@ -143,7 +143,7 @@ func (v View) Txn(ctx context.Context, id hawser.TxnID) (hawser.TxnInfo, error) 
 		return hawser.TxnInfo{}, err
 	}
 	var newest *snapshot.Transaction
-	take := func(t *snapshot.Transaction, _ snapshot.Range) error { //nolint:unparam // a callback of the scans
+	take := func(t *snapshot.Transaction, _ snapshot.Range) error {
 		if t.ID == id && v.answersLookups(t, x.log) && (newest == nil || t.BegunAt > newest.BegunAt) {
 			newest = t
 		}
