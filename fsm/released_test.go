@@ -110,8 +110,10 @@ func releasedName(command reflect.Type) string { return recordedName(command.Nam
 var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase)\.`)
 
 // releasedPackages replaces the name of each renamed package with the name that it has in the
-// compatibility data recorded from earlier releases.
-var releasedPackages = strings.NewReplacer("alert.", "signal.", "audit.", "trail.", "auth.", "access.")
+// compatibility data recorded from earlier releases. json.RawMessage has become an alias of jsontext.Value.
+var releasedPackages = strings.NewReplacer(
+	"alert.", "signal.", "audit.", "trail.", "auth.", "access.", "jsontext.Value", "json.RawMessage",
+)
 
 // releasedLevels has the MaxLevel of each release.
 var releasedLevels = map[string]uint32{
