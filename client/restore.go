@@ -108,7 +108,7 @@ func (a *Agent) RestoreDeletedVersion(ctx context.Context, number uint64) (Check
 // versions efficiently, restore them oldest first and pass each as the base of the next.
 func FromBase(cp Checkpoint) RestoreOption {
 	return restoreOption(func(o *readOptions) {
-		o.base = &cachedState{versionMeta: versionMeta{agent: cp.Version.Agent, number: cp.Version.Number, sha: cp.Version.SHA256}, state: cp.State}
+		o.base = &cachedState{agent: cp.Version.Agent, number: cp.Version.Number, sha: cp.Version.SHA256, state: cp.State}
 	})
 }
 
@@ -118,7 +118,7 @@ func FromBase(cp Checkpoint) RestoreOption {
 // result. If the cluster has no deltas from v, or too many, the restore returns the full state.
 func DeltaFrom(v hawser.Version) RestoreOption {
 	return restoreOption(func(o *readOptions) {
-		o.base = &cachedState{versionMeta: versionMeta{agent: v.Agent, number: v.Number, sha: v.SHA256}}
+		o.base = &cachedState{agent: v.Agent, number: v.Number, sha: v.SHA256}
 		o.baseSize, o.isDelta = v.Size, true
 	})
 }

@@ -81,7 +81,7 @@ func FuzzIncoming(f *testing.F) {
 		in := new(restoreReceiver)
 		before := bytes.Clone(base.state)
 		at := &attempt{countdown: newCountdown(t.Context(), forever, &traffic{})}
-		err := in.receive(&script{messages: unpack(b)}, &call{conn: &conn{}, progress: progress{at: at}})
+		err := in.receive(&script{messages: unpack(b)}, &call{conn: &conn{}, at: at})
 		if err != nil || in.err != nil {
 			return
 		}

@@ -183,7 +183,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	}
 	a := b.w.agent
 	p := b.w.participant
-	o := &saveOptions{writeOptions: writeOptions{fence: b.w.fence}, schema: p.Schema, contentType: p.ContentType}
+	o := &saveOptions{fence: b.w.fence, schema: p.Schema, contentType: p.ContentType}
 	at := a.position()
 	isAtHead := at.head == b.req.Head || at.seen == b.req.Head
 	if b.w.fence != 0 && isAtHead {

@@ -177,7 +177,7 @@ func TestBackup_Rotation(t *testing.T) {
 				b.await("an increment that the new key restores")
 			}
 			for _, secrets := range []encryption.Secrets{nil, old, newKey(t, filepath.Join(t.TempDir(), "other")), current} {
-				_, err := backupclient.Backup(t.Context(), b.Client(), b.place, backupclient.BackupOptions{Options: backupclient.Options{Secrets: secrets}})
+				_, err := backupclient.Backup(t.Context(), b.Client(), b.place, backupclient.BackupOptions{Secrets: secrets})
 				if isRight := secrets.WriteKey() == current.WriteKey(); (err == nil) != isRight || err != nil && !strings.Contains(err.Error(), current.WriteKey()) {
 					t.Errorf("a manual backup with %v: %v", secrets, err)
 				}

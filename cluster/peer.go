@@ -62,6 +62,7 @@ func (n *Node) newPeerServer() *grpc.Server {
 		grpc.StaticConnWindowSize(connWindow),
 		grpc.ChainUnaryInterceptor(path.Unary, n.authorizePeerUnary),
 		grpc.ChainStreamInterceptor(path.Stream, n.authorizePeerStream))...)
+	//nolint:modernize // the embedded types show which service each field belongs to
 	peerpb.RegisterPeerServer(server, &peerServer{
 		node:             n,
 		catchupServer:    n.checkpoints,

@@ -82,7 +82,7 @@ func sampleCommit(n uint64, now int64, hashes *rand.ChaCha8) table.TxnRecord {
 		return h
 	}
 	t := table.TxnRecord{
-		Txn:    txn.Txn{ID: hawser.TxnID{Namespace: hawser.DefaultNamespace, ID: fmt.Sprint("order-", n)}, State: hawser.TxnCommitted, Begun: now, Decided: now, Deadline: now + 1},
+		ID: hawser.TxnID{Namespace: hawser.DefaultNamespace, ID: fmt.Sprint("order-", n)}, State: hawser.TxnCommitted, Begun: now, Decided: now, Deadline: now + 1,
 		Digest: hash(), BegunRev: 3*n + 1, DecidedRev: 3*n + 3, Versions: []uint64{n + 1, n + 1}, Repeat: table.TxnRepeat{Content: hash(), Once: true},
 	}
 	for i := range uint64(2) {

@@ -42,8 +42,8 @@ func TestAccess_KeepsAnAdministrator(t *testing.T) {
 		return &access.AddToken{ID: access.TokenID{n}, Hash: auth.Hash{n}, Identity: identity, Expires: expires, Admin: admin}
 	}
 	now := i.m.Info().Time.UnixNano()
-	admin := &access.SetRule{Rule: auth.Rule{Identity: "root", Role: auth.Admin}}
-	remove := &access.SetRule{Rule: auth.Rule{Identity: "root"}}
+	admin := &access.SetRule{Identity: "root", Role: auth.Admin}
+	remove := &access.SetRule{Identity: "root"}
 	for n, step := range []struct {
 		command fsm.Command
 		want    error
@@ -57,10 +57,10 @@ func TestAccess_KeepsAnAdministrator(t *testing.T) {
 		{token(3, "ci", 0, false), nil}, // rotate the token: the old and the new token are both valid for a while
 		{&access.Enforce{On: true}, nil},
 		{remove, hawser.ErrRefused},
-		{&access.SetRule{Rule: auth.Rule{Identity: "other", Role: auth.Admin}}, nil},
+		{&access.SetRule{Identity: "other", Role: auth.Admin}, nil},
 		{remove, nil},
 		{admin, nil},
-		{&access.SetRule{Rule: auth.Rule{Identity: "ci", Role: auth.Admin, Namespace: "default"}}, hawser.ErrInvalid},
+		{&access.SetRule{Identity: "ci", Role: auth.Admin, Namespace: "default"}, hawser.ErrInvalid},
 		{&access.EndTokens{ID: access.TokenID{2}}, nil},
 	} {
 		if res := i.apply(step.command)[0]; !errors.Is(res.Err, step.want) {

@@ -223,18 +223,19 @@ func TestArchive_ManyInLittleMemory(t *testing.T) {
 		id := agentID(fmt.Sprint("agent-", a))
 		add(&agentItems, &snapshot.Agent{ID: id, Head: 1, Floor: 1, Deleted: 1})
 		for n := range uint64(each) {
-			add(&work, &snapshot.Message{Message: hawser.Message{
+			add(&work, &snapshot.Message{
 				Agent: id, Number: n + 1, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: n + 1}, SentAt: at, Revision: 1, Payload: make([]byte, 100),
-			}})
+			})
 		}
 		add(&work, &snapshot.Inbox{ID: id, Last: each})
 	}
 	for a := range uint64(agents) {
 		add(&work, &snapshot.Journal{Number: a + 1, Owner: agentID(fmt.Sprint("agent-", a))})
 		for n := range uint64(each) {
-			add(&work, &snapshot.Effect{Journal: a + 1, Sequence: n + 1, Since: 1, Effect: hawser.Effect{
+			add(&work, &snapshot.Effect{
+				Journal: a + 1, Sequence: n + 1, Since: 1,
 				ID: fmt.Sprintf("effect-%05d", each-n), State: hawser.EffectDone, Policy: hawser.OnUnknownAsk, BegunAt: at, FinishedAt: at, Revision: 1, Result: make([]byte, 100),
-			}})
+			})
 		}
 	}
 	heap := func() uint64 {

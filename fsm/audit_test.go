@@ -126,7 +126,7 @@ func TestAudit_IsBounded(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})
-	d.must(&audit.SetSettings{Settings: audit.Settings{MaxAge: 24 * time.Hour, MaxBytes: 1 << 20}})
+	d.must(&audit.SetSettings{MaxAge: 24 * time.Hour, MaxBytes: 1 << 20})
 	d.must(&audit.Record{Notes: []audit.Note{{Action: "remove node"}}})
 	refused := make([]audit.Note, 64)
 	for i := range refused {

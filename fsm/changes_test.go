@@ -422,7 +422,7 @@ func TestChanges_PurgeOfRewrittenContent(t *testing.T) {
 			}
 			s.apply(&history.Remove{Agent: id, Numbers: []uint64{1}})
 			base := fullBackup(t, s.m)
-			s.apply(&history.ReplaceFor{Agent: id, Replace: history.Replace{Segment: 1, Position: 1, Content: record.EncodeKeyframe(second)}})
+			s.apply(&history.ReplaceFor{Agent: id, Segment: 1, Position: 1, Content: record.EncodeKeyframe(second)})
 			file := incrementSince(t, s.m, base.Header().Position)
 			sameItems(t, replayed(t, base, [][]byte{file}, increment.Selection{}), fullBackup(t, s.m), func(snapshot.Item) bool { return true })
 			var out bytes.Buffer

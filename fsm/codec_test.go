@@ -108,7 +108,7 @@ var (
 		&history.SetRetention{Namespace: "default", Rules: &hawser.Retention{KeepLast: 1, ExpireAfter: 1 << 60}},
 		&access.AddToken{ID: access.TokenID{1}, Hash: auth.Hash{2}, Identity: "ci", Expires: 1e18, Admin: true},
 		&access.EndTokens{ID: access.TokenID{1}, Identity: "ci"},
-		&access.SetRule{Rule: auth.Rule{Identity: "ci", Role: auth.Write, Namespace: "default", Prefix: "crew"}},
+		&access.SetRule{Identity: "ci", Role: auth.Write, Namespace: "default", Prefix: "crew"},
 		&access.Enforce{On: true},
 		&claim.OpenLease{Lease: sampleLease, Instance: "i", TTL: time.Second, Owner: "ci"},
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Owner: "ci"},
@@ -117,8 +117,8 @@ var (
 		&audit.Record{Notes: []audit.Note{*sampleNote, {Action: "log in", Code: hawser.CodeUnauthenticated, Count: 300, Aside: true}}},
 		&audit.Record{Facts: []audit.Fact{{Kind: hawser.MomentConditionEnded, Node: "n1", Name: "disk-slow", Since: 1e18}, {Kind: hawser.MomentWriteRefused, Agent: sampleRef.Agent, Instance: "i", Other: "o", Number: 300, Reason: "r", Count: 301, Until: 1e18}}},
 		&audit.Record{Members: []audit.Member{{Node: "n1", Voter: true}, {Node: "n2"}}},
-		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Bytes: 300, Agents: 301, Versions: 302, Requests: 303, Traffic: 304, Streams: 305}}},
-		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 306}}},
+		&quota.SetLimits{Namespace: "n", Bytes: 300, Agents: 301, Versions: 302, Requests: 303, Traffic: 304, Streams: 305},
+		&quota.SetLimits{Namespace: "n", Saves: 306},
 		&inbox.DropMessage{Agent: sampleSave.Agent, Number: 300, Generation: 301, Reason: "r", Force: true},
 		&quota.Count{Namespace: "n"},
 		&queue.Claim{
@@ -140,10 +140,10 @@ var (
 		&history.Fork{Agent: sampleSave.Agent, Request: sampleSave.Request, Source: sampleRef.Agent, LimitScope: "runs/acme"},
 		&queue.Unserve{Prefix: sampleSave.Agent},
 		&queue.Backfill{Agents: []hawser.AgentID{sampleSave.Agent}, Scope: sampleSave.Agent, Serial: 300, After: sampleSave.Agent},
-		&history.ReplaceFor{Agent: sampleSave.Agent, Replace: history.Replace{Segment: 300, Position: 301, Stamp: 302, Content: sampleSave.Content}},
-		&history.EraseFor{Agent: sampleSave.Agent, Erase: history.Erase{Segment: 300, Stamp: 301, From: 302, To: 303, Same: []byte("s"), Content: sampleSave.Content}},
+		&history.ReplaceFor{Agent: sampleSave.Agent, Segment: 300, Position: 301, Stamp: 302, Content: sampleSave.Content},
+		&history.EraseFor{Agent: sampleSave.Agent, Segment: 300, Stamp: 301, From: 302, To: 303, Same: []byte("s"), Content: sampleSave.Content},
 		&history.ResumeRetention{},
-		&history.SendCreating{SendMessage: inbox.SendMessage{Agent: sampleSave.Agent, Payload: []byte("p"), From: "f", Fence: 300}},
+		&history.SendCreating{Agent: sampleSave.Agent, Payload: []byte("p"), From: "f", Fence: 300},
 		&history.Save{
 			Agent: sampleSave.Agent, Force: true, Content: sampleSave.Content,
 			Emit: []inbox.Emission{{Agent: sampleSave.Agent, Payload: []byte("p")}, {Agent: sampleSave.Agent, Payload: []byte("q"), Create: true}},
@@ -153,7 +153,7 @@ var (
 		&history.Save{Agent: sampleSave.Agent, IfUnowned: true, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, Fence: 300, EndLease: sampleLease, Content: sampleSave.Content},
 		&alert.Set{
-			Begin: []alert.Signal{{Key: alert.Key{Agent: sampleSave.Agent, Kind: alert.Hang, Number: 300}, Text: "t"}},
+			Begin: []alert.Signal{{Agent: sampleSave.Agent, Kind: alert.Hang, Number: 300, Text: "t"}},
 			End:   []alert.Key{{Agent: alert.Cluster, Kind: alert.Token, Number: 1e18}}, Sent: []alert.Key{{Agent: sampleRef.Agent, Kind: alert.Question}},
 		},
 		&metric.Observe{Agent: sampleSave.Agent, Why: "w", Far: 300, Sets: []metric.Set{{Odd: true, Values: map[string]float64{"a": -1.5, "b": 300}}}},
@@ -161,7 +161,7 @@ var (
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Purge: true},
 		&history.Undelete{Agent: sampleSave.Agent},
 		&history.EmptyTrash{Agents: []hawser.AgentID{sampleSave.Agent}, Before: 9},
-		&audit.SetSettings{Settings: audit.Settings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true}},
+		&audit.SetSettings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true},
 		&claim.SetHealth{Term: 300, Changes: []claim.HealthChange{{Agent: sampleSave.Agent, Token: 1 << 40, State: hawser.HealthUnhealthy, Reason: "r"}, {Agent: sampleRef.Agent, Token: 1}}},
 		&Note{Agent: sampleSave.Agent, Kind: hawser.EventRuntimeStateBad, Number: 300, Instance: "i", Reason: "r", Generation: 301},
 		&twophase.BeginTxn{ID: sampleTxnID, Participants: []twophase.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("p")}}, Deadline: 1e18, Once: true},
@@ -175,8 +175,8 @@ var (
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Deadline: 1e18, Generation: 300},
 		&inbox.CloseSession{Namespace: "default", Session: hawser.SessionID{1}, Generation: 300},
 		&inbox.EvictSessions{Namespace: "default", Owner: "ci", Sessions: []hawser.SessionID{{1}, {2}}},
-		&twophase.AcknowledgeUndo{CommitChange: twophase.CommitChange{ID: hawser.TxnID{Namespace: "default", ID: "t"}, Decided: 1e18, Revision: 300, Reason: "r"}},
-		&twophase.PermitCommit{CommitChange: twophase.CommitChange{ID: hawser.TxnID{Namespace: "default", ID: "t"}, Decided: 1e18, Revision: 300, Reason: "r"}},
+		&twophase.AcknowledgeUndo{ID: hawser.TxnID{Namespace: "default", ID: "t"}, Decided: 1e18, Revision: 300, Reason: "r"},
+		&twophase.PermitCommit{ID: hawser.TxnID{Namespace: "default", ID: "t"}, Decided: 1e18, Revision: 300, Reason: "r"},
 		&inbox.ExpireSessions{Sessions: []inbox.SessionRef{{Namespace: "default", Session: hawser.SessionID{1}}, {Namespace: "other", Session: hawser.SessionID{2}}}},
 		&cut.MakeCut{Name: sampleRef.Agent, Agents: []string{"a", "b/c"}, Label: "l", Generation: 301},
 		&cut.MakeCut{Name: sampleRef.Agent, ByPrefix: true, Prefix: "crew/"},
@@ -187,12 +187,10 @@ var (
 		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 300}, Payload: []byte("m"), From: "a/b", Fence: 300},
 	}
 	sampleTxn = &table.TxnRecord{
-		Txn: txn.Txn{
-			ID: sampleTxnID, Manual: true, Begun: 1e18, Deadline: 1e18 + 1e10, State: hawser.TxnCommitted, Decided: 1e18 + 1,
-			Participants: []txn.Participant{
-				{Agent: sampleSave.Agent, Vote: hawser.VoteYes, Epoch: 300, Digest: hawser.Hash{7}, Reason: "it is gone", Acknowledged: true, Resolved: true},
-				{Agent: hawser.AgentID{Namespace: "default", Name: "b"}, Vote: hawser.VoteYes, Quiet: true, Acknowledged: true},
-			},
+		ID: sampleTxnID, Manual: true, Begun: 1e18, Deadline: 1e18 + 1e10, State: hawser.TxnCommitted, Decided: 1e18 + 1,
+		Participants: []txn.Participant{
+			{Agent: sampleSave.Agent, Vote: hawser.VoteYes, Epoch: 300, Digest: hawser.Hash{7}, Reason: "it is gone", Acknowledged: true, Resolved: true},
+			{Agent: hawser.AgentID{Namespace: "default", Name: "b"}, Vote: hawser.VoteYes, Quiet: true, Acknowledged: true},
 		},
 		Digest: hawser.Hash{8}, BegunRev: 301, DecidedRev: 302, Versions: []uint64{303, 0},
 	}
@@ -326,7 +324,7 @@ func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &a))
 	f.Add(table.Encode(nil, sampleChain))
 	f.Add(table.Encode(nil, &s))
-	f.Add(table.Encode(nil, &progress{Meta: m, Marks: Marks{Applied: Mark{9, 1 << 60}, Checked: Mark{7, 3}}}))
+	f.Add(table.Encode(nil, &progress{Meta: m, Applied: Mark{9, 1 << 60}, Checked: Mark{7, 3}}))
 	f.Add(table.Encode(nil, &progress{Meta: m, state: table.State{Level: table.Level3, Revision: 9}}))
 	f.Add(table.Encode(nil, &table.FloorRecord{Number: 300, Epoch: 2}))
 	f.Add(table.Encode(nil, &sampleResource))

@@ -282,11 +282,11 @@ func TestEffects_RememberedWhileReachable(t *testing.T) {
 	if err := v.Journals().EffectsAt(a, 1, func(hawser.Effect) error { listed++; return nil }); err != nil || listed != hawser.MaxEffects {
 		t.Errorf("a restore lists %d effects: %v", listed, err)
 	}
-	r.must(&quota.SetLimits{Limited: quota.Limited{Namespace: a.Namespace, Limits: hawser.Limits{Bytes: 100_000}}}, &quota.Count{Namespace: a.Namespace})
+	r.must(&quota.SetLimits{Namespace: a.Namespace, Bytes: 100_000}, &quota.Count{Namespace: a.Namespace})
 	if res := r.apply(beginOf(a, "too many")); !errors.Is(res.Err, hawser.ErrStorageFull) {
 		t.Errorf("beyond the quota: %v", res.Err)
 	}
-	r.must(&quota.SetLimits{Limited: quota.Limited{Namespace: a.Namespace}})
+	r.must(&quota.SetLimits{Namespace: a.Namespace})
 
 	r.must(&history.Fork{Agent: fork, Source: a, Request: history.Request{Nonce: nonce("fork")}})
 	r.must(&history.Pin{Agent: a, Number: 1}, &history.Prune{Agent: a, Ranges: []history.NumberRange{{From: 1, To: 1}}})

@@ -46,7 +46,7 @@ func (d *driver) useEveryLimit() {
 		&cut.MakeCut{Name: inDefault("cut"), Agents: []string{a.Name}},
 		&history.Pin{Agent: a, Number: 1, Pinned: true},
 		&history.SetRetention{Namespace: "default", Rules: &hawser.Retention{KeepLast: 5}},
-		&quota.SetLimits{Limited: quota.Limited{Namespace: "default", Limits: hawser.Limits{Bytes: 1e6, Agents: 10, Versions: 20}}},
+		&quota.SetLimits{Namespace: "default", Bytes: 1e6, Agents: 10, Versions: 20},
 		&queue.Serve{Prefix: inDefault("served")},
 		&stream.Append{Agent: b, Writer: [16]byte{1}, Sequence: 1, TTL: time.Hour, Entries: []hawser.StreamEntry{{Attempt: "1", Values: []json.RawMessage{[]byte("1")}}}},
 		txn("aborted"),

@@ -75,7 +75,7 @@ func parseItem(word string) []byte {
 	var item snapshot.Item
 	switch kind {
 	case "p":
-		item = &snapshot.Policy{Policy: hawser.Policy{Namespace: "default", Prefix: fields[0], Retention: hawser.Retention{KeepLast: n(1)}}}
+		item = &snapshot.Policy{Namespace: "default", Prefix: fields[0], Retention: hawser.Retention{KeepLast: n(1)}}
 	case "f":
 		item = &snapshot.Floor{Namespace: fields[0], Number: n(1)}
 	case "a":
@@ -109,9 +109,10 @@ func parseItem(word string) []byte {
 }
 
 func parseContentItem(segment, position uint64, data []byte, options map[string]uint64) *snapshot.Content {
-	c := &snapshot.Content{Segment: segment, Position: uint32(position), Content: record.Content{
+	c := &snapshot.Content{
+		Segment: segment, Position: uint32(position),
 		Kind: record.Keyframe, Encoding: record.Raw, Size: uint64(len(data)), CRC32C: record.Checksum(data), Data: data,
-	}}
+	}
 	if _, ok := options["delta"]; ok {
 		c.Kind = record.Delta
 	}

@@ -187,7 +187,7 @@ func (m *queueModel) read(v *fsm.View, name string) (dueAgent, error) {
 		return dueAgent{}, err
 	}
 	prefix, topic, wake, listens := m.place(name, head.Labels)
-	a := dueAgent{ID: queue.ID{Namespace: id.Namespace, Prefix: prefix, Topic: topic}, isRunning: agent.Busy, time: math.MaxInt64}
+	a := dueAgent{Namespace: id.Namespace, Prefix: prefix, Topic: topic, isRunning: agent.Busy, time: math.MaxInt64}
 	a.limit = [2]string{prefix, head.Labels["hawser.limit"]}
 	users := prefix // the prefix that a user of the limit must be allowed to write
 	if scope, name, ok := strings.Cut(strings.TrimPrefix(a.limit[1], "@"), "//"); ok {

@@ -21,8 +21,8 @@ import (
 // allow lets an identity write a prefix. It also adds the administrator that access control needs.
 func (q *queueTester) allow(identity, prefix string) {
 	q.t.Helper()
-	q.do(&access.SetRule{Rule: auth.Rule{Identity: "root", Role: auth.Admin}})
-	q.do(&access.SetRule{Rule: auth.Rule{Identity: identity, Role: auth.Write, Namespace: hawser.DefaultNamespace, Prefix: prefix}})
+	q.do(&access.SetRule{Identity: "root", Role: auth.Admin})
+	q.do(&access.SetRule{Identity: identity, Role: auth.Write, Namespace: hawser.DefaultNamespace, Prefix: prefix})
 }
 
 // A claim takes a slot of a shared limit, and counts as a start, only if its holder may write the

@@ -389,7 +389,7 @@ func TestSendCreating(t *testing.T) {
 	q.do(&history.Delete{Agent: agentID("b"), Request: q.request("b"), Fence: q.fence("b")})
 	send("b", 3)
 
-	q.do(&quota.SetLimits{Limited: quota.Limited{Namespace: hawser.DefaultNamespace, Limits: hawser.Limits{Agents: 3}}})
+	q.do(&quota.SetLimits{Namespace: hawser.DefaultNamespace, Agents: 3})
 	q.do(&quota.Count{Namespace: hawser.DefaultNamespace})
 	s := q.saving("a")
 	s.Emit = []inbox.Emission{{Agent: agentID("c"), Create: true}, {Agent: agentID("d"), Create: true}}

@@ -117,7 +117,7 @@ func TestVotes_IgnoreLimits(t *testing.T) {
 func TestVotes_MatchRecomputation(t *testing.T) {
 	testutil.SkipUnderRace(t)
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 2))
-	g := &voteGenerator{queueGenerator: queueGenerator{queueTester: newVoteTester(t), rng: rng}, votes: true}
+	g := &voteGenerator{queueTester: newVoteTester(t), rng: rng, votes: true}
 	for i := range 2000 {
 		if i == 1000 {
 			g.checkBatching()

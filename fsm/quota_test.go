@@ -63,7 +63,7 @@ func TestQuota_CountsExactly(t *testing.T) {
 	one.results(all...)
 	many.results(all...)
 	do(&RaiseLevel{Level: table.Level2})
-	do(&quota.SetLimits{Limited: quota.Limited{Namespace: "default", Limits: hawser.Limits{Versions: 1 << 40}}})
+	do(&quota.SetLimits{Namespace: "default", Versions: 1 << 40})
 	for i := range 300 {
 		a := one.agent(name(rng.IntN(agents + 100)))
 		switch n := rng.IntN(10); {
@@ -107,7 +107,7 @@ func TestQuota_Refuses(t *testing.T) {
 		return d.results(saveOf(d.agent(inDefault(name)), []byte(state)))[0].Err
 	}
 	limit := func(l hawser.Limits) {
-		d.must(&quota.SetLimits{Limited: quota.Limited{Namespace: "default", Limits: l}})
+		d.must(&quota.SetLimits{Namespace: "default", Limits: l})
 	}
 	full := func(what string, err error) {
 		t.Helper()
@@ -137,7 +137,7 @@ func TestQuota_Refuses(t *testing.T) {
 	limit(hawser.Limits{})
 	d.must(saveOf(d.agent(inDefault("c")), []byte("x")))
 	CheckStore(t, d.m)
-	for _, bad := range []quota.Limited{{}, {Identity: "i", Namespace: "n"}, {Identity: "i", Limits: hawser.Limits{Agents: 1}}} {
+	for _, bad := range []quota.Limited{{}, {Identity: "i", Namespace: "n"}, {Identity: "i", Agents: 1}} {
 		if res := d.results(&quota.SetLimits{Limited: bad})[0]; !errors.Is(res.Err, hawser.ErrInvalid) {
 			t.Errorf("%+v: %v", bad, res.Err)
 		}
@@ -151,11 +151,11 @@ func TestQuota_ReserveIsBounded(t *testing.T) {
 	for level := table.Level2; level <= table.Level7; level++ {
 		d.must(&RaiseLevel{Level: level})
 	}
-	d.must(&quota.SetLimits{Limited: quota.Limited{Namespace: "default", Limits: hawser.Limits{Versions: 1}}})
+	d.must(&quota.SetLimits{Namespace: "default", Versions: 1})
 	var saves []Command
 	state := make([]byte, reserve+2)
 	for i := range state {
-		save := saveOf(&table.Agent{ID: inDefault("a"), AgentRecord: table.AgentRecord{Head: uint64(i)}}, state[i:])
+		save := saveOf(&table.Agent{ID: inDefault("a"), Head: uint64(i)}, state[i:])
 		save.Shrinks = i > 0
 		saves = append(saves, save)
 	}

@@ -247,7 +247,7 @@ func TestStreams_Limits(t *testing.T) {
 	s.do(s.saving("a"))
 	large := chunks("x", "1", `"`+strings.Repeat("x", 6000)+`"`)
 	s.do(s.appending("a", large))
-	s.do(&quota.SetLimits{Limited: quota.Limited{Namespace: hawser.DefaultNamespace, Limits: hawser.Limits{Bytes: 5000}}})
+	s.do(&quota.SetLimits{Namespace: hawser.DefaultNamespace, Bytes: 5000})
 	s.wantRefusal(s.appending("a", chunks("x", "1", "1")), hawser.ErrStorageFull)
 	s.wantRefusal(s.saving("b"), hawser.ErrStorageFull)
 	s.do(s.appending("a", hawser.StreamEntry{Step: "x", Reset: true}))
@@ -260,7 +260,7 @@ func TestStreams_Limits(t *testing.T) {
 	s.wantRefusal(s.appending("a", chunks("x", "1", "1")), hawser.ErrOverloaded)
 	s.stamp += int64(time.Second)
 	s.do(s.appending("a", chunks("x", "1", "1")))
-	s.do(&quota.SetLimits{Limited: quota.Limited{Namespace: hawser.DefaultNamespace}})
+	s.do(&quota.SetLimits{Namespace: hawser.DefaultNamespace})
 	tooMuch := chunks("x", "1", strings.Repeat("1", 64<<20))
 	tx := s.appending("a", tooMuch)
 	s.see(func(v *fsm.View) error { // apply the append to a view, because it is too large for a log entry; it is rejected before it writes anything

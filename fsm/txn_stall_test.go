@@ -407,7 +407,7 @@ func TestStall_MatchesRecomputation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 3))
 	s := stallTester{newQueueTester(t, table.Level10), table.Level10}
 	s.do(&queue.Serve{Prefix: agentID("chat"), Votes: true})
-	g := &voteGenerator{queueGenerator: queueGenerator{queueTester: s.queueTester, rng: rng}}
+	g := &voteGenerator{queueTester: s.queueTester, rng: rng}
 	isQuarantined := map[string]bool{}
 	aborts := 0
 	for range 1500 {

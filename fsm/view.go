@@ -39,7 +39,7 @@ func (m *Machine) View() (*View, error) {
 		_ = m.release(s) // the engine has failed; report err
 		return nil, err
 	}
-	v := &View{View: history.View{Snap: snap}, m: m, store: s}
+	v := &View{Snap: snap, m: m, store: s}
 	state, err := snap.Once(func() (any, error) { return stateOf(snap, m.opts.MaxLevel) })
 	if err != nil {
 		_ = v.Close() // report the first error

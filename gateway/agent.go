@@ -54,7 +54,7 @@ func (in *named) agent() *client.Agent { return in.client.Agent(in.Name) }
 // openRef opens an agent that a request body refers to. The agent is in the request's namespace,
 // unless ref specifies another namespace.
 func (in *space) openRef(s *Server, ref jsonview.Ref, instance string) (named, error) {
-	n := named{space: space{Namespace: cmp.Or(ref.Namespace, in.Namespace)}, Name: ref.Agent}
+	n := named{Namespace: cmp.Or(ref.Namespace, in.Namespace), Name: ref.Agent}
 	err := n.open(s, instance)
 	return n, err
 }

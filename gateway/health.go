@@ -35,10 +35,11 @@ type report struct {
 
 func (r report) proto() (*hawserv1.HealthReport, error) {
 	id, err := hawser.NewAgentID(r.Namespace, r.Agent)
-	out := wire.HealthReport{Lease: hawser.LeaseID(r.Lease), Agent: id, HealthReport: hawser.HealthReport{
+	out := wire.HealthReport{
+		Lease: hawser.LeaseID(r.Lease), Agent: id,
 		Steps: r.Steps, Waiting: r.Waiting, Limit: time.Duration(min(r.Limit, uint64(hawser.MaxTTL.Milliseconds()))) * time.Millisecond,
 		WaitsFor: r.WaitsFor, Problem: r.Problem, Yield: r.Yield, Warnings: r.Warnings,
-	}}
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.Metrics)) {
 		out.Metrics = append(out.Metrics, hawser.Metric{Name: name, Value: r.Metrics[name]})
 	}

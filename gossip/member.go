@@ -115,7 +115,7 @@ func (t *table) put(n *memberlist.Node) {
 	defer t.mu.Unlock()
 	r := t.members[n.Name]
 	if r == nil {
-		r = &row{Member: Member{ID: strings.Clone(n.Name)}}
+		r = &row{ID: strings.Clone(n.Name)}
 		t.members[r.ID] = r
 	}
 	// On a lossy network a process is declared dead and returns at once. Its missed pings must still

@@ -525,10 +525,10 @@ func TestPool_CloseLeavesNothingBehind(t *testing.T) {
 func TestTable_LimitsDeadMembers(t *testing.T) {
 	tab := newTable()
 	for i := range 3 * maxGone {
-		tab.members[fmt.Sprint(i)] = &row{Member: Member{ID: fmt.Sprint(i), Liveness: Dead, Since: time.Now().Add(time.Duration(i-500) * time.Second)}}
+		tab.members[fmt.Sprint(i)] = &row{ID: fmt.Sprint(i), Liveness: Dead, Since: time.Now().Add(time.Duration(i-500) * time.Second)}
 	}
-	tab.members["old"] = &row{Member: Member{ID: "old", Liveness: Left, Since: time.Now().Add(-2 * keepGone)}}
-	tab.members["alive"] = &row{Member: Member{ID: "alive", Liveness: Alive, Since: time.Now().Add(-2 * keepGone)}}
+	tab.members["old"] = &row{ID: "old", Liveness: Left, Since: time.Now().Add(-2 * keepGone)}
+	tab.members["alive"] = &row{ID: "alive", Liveness: Alive, Since: time.Now().Add(-2 * keepGone)}
 	got := tab.list()
 	if len(got) != maxGone+1 {
 		t.Fatalf("%d members are listed, want %d", len(got), maxGone+1)

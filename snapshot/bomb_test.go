@@ -91,7 +91,7 @@ func TestTable_LongNames(t *testing.T) {
 // The index of a section is limited in proportion to its stored size, and empty segments use no memory.
 // The writer enforces the same limit as the reader.
 func TestHostile_ManySegments(t *testing.T) {
-	x := contentIndex{span: span{length: 1000}}
+	x := contentIndex{length: 1000}
 	x.weight = baseWeight + 1000*weightPerByte - segmentWeight - 1
 	for i := range uint64(1000) {
 		if err := x.add(&Segment{ID: i + 1}, 0); err != nil || len(x.runs)+len(x.lone) > 0 {
@@ -127,10 +127,11 @@ func TestHostile_BombsInContents(t *testing.T) {
 	data := enc.EncodeAll(make([]byte, 64<<20), nil)
 	for _, size := range []uint64{1, 1 << 20, 64<<20 - 1, hawser.MaxStateSize + 1, math.MaxInt64} {
 		agent := &Agent{ID: id("a"), Head: 1, Live: 1, Versions: 1}
-		content := &Content{Segment: 1, Content: record.Content{
-			Kind: record.Keyframe, Encoding: record.Zstd, Size: size, Data: data, CRC32C: record.Checksum(data),
-		}}
-		v := &Version{Version: hawser.Version{Number: 1, Size: 64 << 20, State: hawser.VersionLive}, Kind: hawser.RequestSave, Segment: 1}
+		content := &Content{
+			Segment: 1,
+			Kind:    record.Keyframe, Encoding: record.Zstd, Size: size, Data: data, CRC32C: record.Checksum(data),
+		}
+		v := &Version{Number: 1, Size: 64 << 20, State: hawser.VersionLive, Kind: hawser.RequestSave, Segment: 1}
 		f := newForge()
 		s := f.section(agent, &Segment{ID: 1}, content, v)
 		f.table(encodeTable([]Entry{{ID: agent.ID, Head: 1, Live: 1, Versions: 1, offset: s.offset, length: s.length}}), key(agent.ID), 1, s.length)

@@ -307,7 +307,7 @@ func TestHostile_Cycles(t *testing.T) {
 		c, _ := record.EncodeDelta([]byte("abcdef"), []byte("abcdefg"))
 		return &Content{Segment: segment, Position: position, Content: c}
 	}
-	v := &Version{Version: hawser.Version{Number: 1, Size: 1, State: hawser.VersionLive}, Kind: hawser.RequestSave, Segment: 2, Position: 0}
+	v := &Version{Number: 1, Size: 1, State: hawser.VersionLive, Kind: hawser.RequestSave, Segment: 2, Position: 0}
 	agent := &Agent{ID: id("a"), Head: 1, Live: 1, Versions: 1}
 	f := newForge()
 	// Build a cycle: segment 2 has segment 1 as its parent, and segment 1 appears again as its own

@@ -31,20 +31,18 @@ func testItems() []Item {
 		&Agent{ID: other, Head: 9, Floor: 9, Deleted: 1e18},
 		&Segment{ID: 1},
 		&Segment{ID: 40, Parent: 1, ParentPosition: 64, First: 65, Shared: true},
-		&Content{Segment: 1, Position: 0, Content: record.Content{Kind: record.Keyframe, Encoding: record.Raw, Size: 3, CRC32C: 0xfffffff0, Data: []byte("abc")}},
-		&Content{Segment: 40, Position: maxPosition, Content: record.Content{Kind: record.Keyframe, Encoding: record.Zstd, Size: math.MaxInt64, Parts: 2048}},
+		&Content{Segment: 1, Position: 0, Kind: record.Keyframe, Encoding: record.Raw, Size: 3, CRC32C: 0xfffffff0, Data: []byte("abc")},
+		&Content{Segment: 40, Position: maxPosition, Kind: record.Keyframe, Encoding: record.Zstd, Size: math.MaxInt64, Parts: 2048},
 		&Part{Index: 2047, Data: make([]byte, record.PartSize)},
 		&Version{
 			Kind: hawser.RequestSave, Segment: 1, Nonce: hawser.Nonce{1, 2},
-			Version: hawser.Version{Number: 1, State: hawser.VersionLive, CreatedAt: time.Unix(0, 0).UTC()},
+			Number: 1, State: hawser.VersionLive, CreatedAt: time.Unix(0, 0).UTC(),
 		},
 		&Version{
 			Kind: hawser.RequestFork, Nonce: hawser.Nonce{15: 9}, Expect: &expect, Segment: 40, Position: 65,
-			Version: hawser.Version{
-				Number: 7, Size: 1 << 30, SHA256: hawser.Hash{31: 1}, Parent: 6, Epoch: 1, Instance: "pod-1", Labels: map[string]string{"b": "", "": "x", "a": "y"},
-				ContentType: "application/json", Schema: "s", CreatedAt: time.Unix(0, 1e18+1).UTC(), Revision: 99, State: hawser.VersionBad, StoredSize: 12,
-				Origin: hawser.VersionRef{Agent: other, Number: 3}, DerivedFrom: []hawser.VersionRef{{Agent: id, Number: 6}, {Agent: other, Number: 1}}, Pinned: true,
-			},
+			Number: 7, Size: 1 << 30, SHA256: hawser.Hash{31: 1}, Parent: 6, Epoch: 1, Instance: "pod-1", Labels: map[string]string{"b": "", "": "x", "a": "y"},
+			ContentType: "application/json", Schema: "s", CreatedAt: time.Unix(0, 1e18+1).UTC(), Revision: 99, State: hawser.VersionBad, StoredSize: 12,
+			Origin: hawser.VersionRef{Agent: other, Number: 3}, DerivedFrom: []hawser.VersionRef{{Agent: id, Number: 6}, {Agent: other, Number: 1}}, Pinned: true,
 		},
 		&Inbox{ID: id, Last: 9},
 		&Inbox{ID: hawser.AgentID{Namespace: "default"}, Last: 1},
@@ -60,10 +58,8 @@ func testItems() []Item {
 		&Journal{Number: 2, Parent: 1, Position: 4, From: 3, Inherited: 2, InheritedBytes: 70},
 		&Effect{
 			Journal: 1, Sequence: 2, Nonce: hawser.Nonce{1}, Since: 4,
-			Effect: hawser.Effect{
-				ID: "pay", State: hawser.EffectDone, Policy: hawser.OnUnknownRetry, Key: "hawser-1", Description: "d", Input: hawser.Hash{1}, Attempts: 2, Instance: "i", Epoch: 1,
-				Head: 3, BegunAt: time.Unix(0, 5).UTC(), FinishedAt: time.Unix(0, 6).UTC(), Version: 4, Reason: "r", Resolved: true, Result: []byte("ok"), ResultSize: 2, Revision: 9,
-			},
+			ID: "pay", State: hawser.EffectDone, Policy: hawser.OnUnknownRetry, Key: "hawser-1", Description: "d", Input: hawser.Hash{1}, Attempts: 2, Instance: "i", Epoch: 1,
+			Head: 3, BegunAt: time.Unix(0, 5).UTC(), FinishedAt: time.Unix(0, 6).UTC(), Version: 4, Reason: "r", Resolved: true, Result: []byte("ok"), ResultSize: 2, Revision: 9,
 		},
 		&Transaction{
 			ID: hawser.TxnID{Namespace: "default", ID: "t"}, Manual: true, State: hawser.TxnAborted, Digest: hawser.Hash{1}, Begun: 1, Deadline: 9, Decided: 3, BegunAt: 4, DecidedAt: 5,

@@ -92,12 +92,10 @@ func (s *sample) content(c *Content) {
 
 func (s *sample) version(a *Agent, number uint64, state []byte, segment uint64, position uint32) *Version {
 	v := &Version{
-		Version: hawser.Version{
-			Number: number, Size: int64(len(state)), SHA256: sha256.Sum256(state), Parent: number - 1, State: hawser.VersionLive,
-			CreatedAt: time.UnixMilli(1_700_000_000_000 + int64(number)*1000).UTC(), Revision: hawser.Revision(number), StoredSize: 10,
-			Labels: map[string]string{"step": fmt.Sprint(number)},
-		},
-		Kind: hawser.RequestSave, Nonce: hawser.Nonce{byte(number)}, Segment: segment, Position: position,
+		Number: number, Size: int64(len(state)), SHA256: sha256.Sum256(state), Parent: number - 1, State: hawser.VersionLive,
+		CreatedAt: time.UnixMilli(1_700_000_000_000 + int64(number)*1000).UTC(), Revision: hawser.Revision(number), StoredSize: 10,
+		Labels: map[string]string{"step": fmt.Sprint(number)},
+		Kind:   hawser.RequestSave, Nonce: hawser.Nonce{byte(number)}, Segment: segment, Position: position,
 	}
 	s.add(v)
 	s.states[hawser.VersionRef{Agent: a.ID, Number: number}] = state

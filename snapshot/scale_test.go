@@ -137,11 +137,9 @@ func writeScale(t *testing.T, out io.Writer, agents int) int64 {
 			add(&Segment{ID: segment})
 			add(&Content{Segment: segment, Content: c})
 			versions[k] = &Version{
-				Version: hawser.Version{
-					Number: uint64(k + 1), Size: scaleState, SHA256: sha256.Sum256(state), Parent: uint64(k), State: hawser.VersionLive,
-					CreatedAt: created[k], Revision: hawser.Revision(segment), StoredSize: scaleState,
-					Instance: "worker-17", ContentType: "application/json",
-				},
+				Number: uint64(k + 1), Size: scaleState, SHA256: sha256.Sum256(state), Parent: uint64(k), State: hawser.VersionLive,
+				CreatedAt: created[k], Revision: hawser.Revision(segment), StoredSize: scaleState,
+				Instance: "worker-17", ContentType: "application/json",
 				Kind: hawser.RequestSave, Nonce: hawser.Nonce(versionsNonce(segment)), Segment: segment,
 			}
 		}

@@ -29,9 +29,10 @@ func txnLogItems() []Item {
 		&Agent{ID: id("a"), Head: 2, Live: 2, Versions: 1},
 		&Segment{ID: 1},
 		&Content{Segment: 1, Content: record.EncodeKeyframe(state)},
-		&Version{Kind: hawser.RequestSave, Segment: 1, Version: hawser.Version{
+		&Version{
+			Kind: hawser.RequestSave, Segment: 1,
 			Number: 2, State: hawser.VersionLive, Size: int64(len(state)), SHA256: sha256.Sum256(state), CreatedAt: testHeader.CreatedAt, Txn: "pay",
-		}},
+		},
 		&commit,
 		&TxnLog{Namespace: "default", Keep: 10, MaxBytes: 11, Since: 12, Evicted: 13},
 		&TxnRollback{Agent: id("b"), Made: 15, To: 14, Time: 16, Revision: 17},

@@ -29,12 +29,13 @@ func TestPoolMonitor_Cleanup(t *testing.T) {
 			t.Fatal(err)
 		}
 		quiet := slog.New(slog.DiscardHandler)
-		f := &poolRunner[struct{}]{client: c, restoring: make(chan struct{}, maxStarting), Pool: Pool[struct{}]{
+		f := &poolRunner[struct{}]{
+			client: c, restoring: make(chan struct{}, maxStarting),
 			Prefix: "crew", TTL: time.Minute, Logger: quiet,
 			New: func(string) (Config[struct{}], Step[struct{}]) {
 				return Config[struct{}]{Logger: quiet}, func(context.Context, *Turn[struct{}]) error { return Done }
 			},
-		}}
+		}
 		w := &poolMonitor[struct{}]{poolRunner: f, lease: lease, running: map[string]*pooledAgent{}}
 		ctx, cancel := context.WithCancel(t.Context())
 		t.Cleanup(w.tasks.Wait)
@@ -92,12 +93,13 @@ func TestPoolMonitor_StopsClaimingWhenMembersChange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := &poolRunner[struct{}]{client: c, restoring: make(chan struct{}, maxStarting), Pool: Pool[struct{}]{
+		f := &poolRunner[struct{}]{
+			client: c, restoring: make(chan struct{}, maxStarting),
 			Prefix: "crew", TTL: time.Minute, Logger: slog.New(slog.DiscardHandler),
 			New: func(string) (Config[struct{}], Step[struct{}]) {
 				return Config[struct{}]{}, func(context.Context, *Turn[struct{}]) error { return Done }
 			},
-		}}
+		}
 		w := &poolMonitor[struct{}]{poolRunner: f, lease: lease, running: map[string]*pooledAgent{}, agents: agents, changed: make(chan struct{}, 1)}
 		t.Cleanup(w.tasks.Wait)
 		w.changed <- struct{}{}

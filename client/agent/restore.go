@@ -36,19 +36,19 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 	}
 	if errors.Is(err, hawser.ErrNotFound) {
 		r.endRestore(0)
-		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, isNew: true}, nil
+		return restored[S]{state: r.cfg.New(), isNew: true}, nil
 	}
 	bad := err
 	if err == nil && r.isFinished(head.Version) {
 		if r.served.isForVotes() { // the agent only votes no and acknowledges decisions, so it needs no state
-			return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number}, nil
+			return restored[S]{state: r.cfg.New(), version: head.Version.Number}, nil
 		}
 		r.emit(Event{Kind: Finished, Version: head.Version.Number})
 		return restored[S]{finished: true}, nil
 	}
 	if err == nil && r.startsAnew(head.Version) {
 		r.endRestore(head.Version.Number)
-		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects, isNew: true}, nil
+		return restored[S]{state: r.cfg.New(), version: head.Version.Number, effects: head.Effects, isNew: true}, nil
 	}
 	if err == nil {
 		state, err := r.decode(ctx, head)

@@ -203,7 +203,7 @@ type podEvidence struct {
 // kubelet restarts the container on its own, with backoff.
 func (c *containerStatus) evidence(r containerRuns, created, now time.Time) podEvidence {
 	up := r.up >= c.RestartCount
-	e := podEvidence{Evidence: Evidence{Ready: c.Ready || up, Restarts: c.RestartCount, FailedStarts: max(0, c.RestartCount-r.up)}}
+	e := podEvidence{Ready: c.Ready || up, Restarts: c.RestartCount, FailedStarts: max(0, c.RestartCount-r.up)}
 	t, run := c.ended()
 	if w := c.State.Waiting; w != nil && w.Reason != "CrashLoopBackOff" {
 		since := created

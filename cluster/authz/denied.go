@@ -79,8 +79,8 @@ func (s *deniedCallers) record(p *policy, c *caller, row *Row, req any) {
 		s.noted = map[deniedKey]*deniedCaller{}
 	}
 	s.noted[key] = &deniedCaller{
-		DeniedCaller: DeniedCaller{Address: c.Address, Instance: key.instance, Identity: c.Identity, Action: row.Action, Needed: row.Role, At: now},
-		lacks:        q.lacks,
+		Address: c.Address, Instance: key.instance, Identity: c.Identity, Action: row.Action, Needed: row.Role, At: now,
+		lacks: q.lacks,
 	}
 }
 

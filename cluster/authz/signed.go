@@ -83,7 +83,7 @@ type Permit struct {
 // AdmitReader authorizes a reader by its credentials. The returned context carries the caller, even
 // after an error.
 func (g *Guard) AdmitReader(ctx context.Context, b wire.Behalf, req *hawserv1.FollowStreamRequest) (context.Context, *Permit, error) {
-	c := &caller{Caller: auth.Caller{Address: b.Address}, authorization: b.Authorization}
+	c := &caller{Address: b.Address, authorization: b.Authorization}
 	c.setCertificateIdentity(b.Name)
 	g.readToken(ctx, c)
 	_, err := g.admit(ctx, c, hawserv1.Streams_FollowStream_FullMethodName, req)
@@ -93,7 +93,7 @@ func (g *Guard) AdmitReader(ctx context.Context, b wire.Behalf, req *hawserv1.Fo
 // AdmitSigned is like [Guard.AdmitReader] for a reader at address that presents a signature. key is
 // nil if the cluster has never signed a URL.
 func (g *Guard) AdmitSigned(ctx context.Context, address string, key []byte, signature string, req *hawserv1.FollowStreamRequest) (context.Context, *Permit, error) {
-	c := &caller{Caller: auth.Caller{Address: address}}
+	c := &caller{Address: address}
 	raw, err := signatureEncoding.DecodeString(signature)
 	fields := raw[:max(len(raw)-sha256.Size, 0)]
 	id := hawser.AgentID{Namespace: req.GetAgent().GetNamespace(), Name: req.GetAgent().GetName()}

@@ -127,7 +127,7 @@ func (b *Board) seenLocked(k Kind, f Finding, now time.Time) {
 	case s == nil && f.Stale:
 		return
 	case s == nil:
-		s = &state{Condition: Condition{Since: now}}
+		s = &state{Since: now}
 		b.conditions[id] = s
 	}
 	s.seen, s.absent = now, false

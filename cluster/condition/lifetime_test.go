@@ -38,7 +38,7 @@ func TestLifetime_RenewalWindow(t *testing.T) {
 			t.Errorf("%+v: ending %v, near %v, due %v", test, token.IsEnding(noon), token.IsNear(noon), token.IsDue(noon))
 		}
 	}
-	if never := (Token{Lifetime: Lifetime{Begins: noon}}); never.IsEnding(noon) || never.IsNear(noon) {
+	if never := (Token{Begins: noon}); never.IsEnding(noon) || never.IsNear(noon) {
 		t.Error("a token without an end ends")
 	}
 }

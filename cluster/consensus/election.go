@@ -86,9 +86,9 @@ func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 // timeoutNow returns a request to start an election immediately. Raft ignores a request without a
 // protocol version, and accepts one from any sender.
 func (r *Replica) timeoutNow() *raft.TimeoutNowRequest {
-	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+	return &raft.TimeoutNowRequest{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.ID), Addr: []byte(r.cfg.ID),
-	}}
+	}
 }
 
 func (r *Replica) sendToSelf(ctx context.Context, request *raft.TimeoutNowRequest) error {

@@ -94,8 +94,8 @@ func (f *feed) prepare(next *feedBatch) (*raft.AppendEntriesRequest, error) {
 // requestAfter returns a request of the leader of term, without entries.
 func (t *transport) requestAfter(previous entryID, term, committed uint64) raft.AppendEntriesRequest {
 	return raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: t.EncodePeer(t.id, t.LocalAddr())},
-		Term:      term, PrevLogEntry: previous.index, PrevLogTerm: previous.term, LeaderCommitIndex: committed,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: t.EncodePeer(t.id, t.LocalAddr()),
+		Term: term, PrevLogEntry: previous.index, PrevLogTerm: previous.term, LeaderCommitIndex: committed,
 	}
 }
 

@@ -157,7 +157,7 @@ func TestTransport_OffersItsState(t *testing.T) {
 			from := newTestTransport(t, h, "B", &fakeReceiver{})
 			from.offerTimeout = 300 * time.Millisecond
 			req := &raft.InstallSnapshotRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: 3, LastLogIndex: 9, LastLogTerm: 3, Size: 5,
+				ProtocolVersion: 3, SnapshotVersion: 1, Term: 3, LastLogIndex: 9, LastLogTerm: 3, Size: 5,
 			}
 			var resp raft.InstallSnapshotResponse
 			begin, data := time.Now(), strings.NewReader("state")

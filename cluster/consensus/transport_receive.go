@@ -155,8 +155,8 @@ var errFetching = errors.New("this node fetches a checkpoint itself")
 // checkpoint data, so answerOffer never sends one.
 func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	answer := &raft.InstallSnapshotResponse{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: []byte(t.id)},
-		Term:      max(req.Term, t.receiver.Term()),
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: []byte(t.id),
+		Term: max(req.Term, t.receiver.Term()),
 	}
 	offered := entryID{req.LastLogIndex, req.LastLogTerm}
 	// Leaders do not send snapshot data that was not requested. If a leader does, drain the data to

@@ -340,7 +340,7 @@ func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *
 // transport returns an error, which costs the candidate a whole election timeout.
 func TestTransport_VotesSurviveStaleConnections(t *testing.T) {
 	vote := func(tr raft.Transport) error {
-		req := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: 2}
+		req := &raft.RequestVoteRequest{ProtocolVersion: 3, Term: 2}
 		return tr.RequestVote("B", "B", req, &raft.RequestVoteResponse{})
 	}
 	for _, c := range []struct {
@@ -421,7 +421,7 @@ func fillPool(t *testing.T, h *hub, from raft.Transport, vote func(raft.Transpor
 		held = append(held, <-first.Consumer())
 	}
 	for _, rpc := range held { // respond only now, so that all requests were in flight at once
-		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Granted: true}, nil)
+		rpc.Respond(&raft.RequestVoteResponse{ProtocolVersion: 3, Granted: true}, nil)
 	}
 	wg.Wait()
 	_ = first.Close()
@@ -484,7 +484,7 @@ func TestTransport_AnswersOffers(t *testing.T) {
 			h := newHub()
 			newTestTransport(t, h, "A", &fakeReceiver{term: 3, applied: 8, holds: entryID{5, 3}, adopted: c.adopted}) // no raft runs behind this transport, so the transport itself must answer
 			req := &raft.InstallSnapshotRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: c.term,
+				ProtocolVersion: 3, SnapshotVersion: 1, Term: c.term,
 				LastLogIndex: c.index, LastLogTerm: 3, Size: int64(c.size),
 			}
 			var resp raft.InstallSnapshotResponse

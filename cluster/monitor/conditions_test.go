@@ -72,7 +72,7 @@ var triggers = map[string]struct {
 		s.Cleanup = map[string]time.Duration{"events": time.Minute, "retention": time.Hour}
 	}, "n1", "a round: retention for 1h0m0s."},
 	"limit-near": {func(s *monitor.Snapshot) {
-		s.Limits = []monitor.LimitUse{{Fill: table.Fill{Limit: "tokens", Used: 1600, Max: 2000}, Near: 1}}
+		s.Limits = []monitor.LimitUse{{Limit: "tokens", Used: 1600, Max: 2000, Near: 1}}
 	}, "", "tokens: 1600 of 2000 (80 %)"},
 	"txn-partly-undone": {func(s *monitor.Snapshot) {
 		s.PartlyUndone = []hawser.TxnID{{Namespace: "shop", ID: "order-17"}}

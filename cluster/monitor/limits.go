@@ -63,7 +63,7 @@ func (u LimitUse) String() string {
 
 // UseOf returns the use of a limit that has one subject.
 func UseOf(name string, used, limit int) LimitUse {
-	use := LimitUse{Fill: table.Fill{Limit: name, Used: uint64(max(used, 0)), Max: uint64(max(limit, 1))}}
+	use := LimitUse{Limit: name, Used: uint64(max(used, 0)), Max: uint64(max(limit, 1))}
 	if use.Ratio() >= nearRatio {
 		use.Near = 1
 	}

@@ -145,7 +145,7 @@ func HealthySnapshot() *Snapshot {
 	now := time.Now()
 	other := func(id string) Member {
 		return Member{
-			Server: membership.Server{ID: id, Voter: true}, Responsive: true, Last: membership.Follower{Contact: now, Wall: now.UnixNano()},
+			ID: id, Voter: true, Responsive: true, Last: membership.Follower{Contact: now, Wall: now.UnixNano()},
 			Liveness: policy.Alive, Version: "1", VersionKnown: true,
 		}
 	}

@@ -186,8 +186,8 @@ func pass(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 		return nil, nil, errNotSecured
 	}
 	return s, authInfo{
-		CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
-		remote:         s.remote,
+		SecurityLevel: credentials.PrivacyAndIntegrity,
+		remote:        s.remote,
 	}, nil
 }
 

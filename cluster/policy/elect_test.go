@@ -15,9 +15,7 @@ import (
 // follower returns the view of voter b in a healthy cluster of a, b and c, where a leads in term 7.
 func follower(changes ...func(*ElectionInput)) ElectionInput {
 	e := ElectionInput{
-		LeaderView: LeaderView{
-			Self: "b", Leader: "a", Term: 7, Line: ConnUp, Gossip: Alive, Heard: true, Silent: 100 * time.Millisecond,
-		},
+		Self: "b", Leader: "a", Term: 7, Line: ConnUp, Gossip: Alive, Heard: true, Silent: 100 * time.Millisecond,
 		Voters: []string{"a", "b", "c"}, Log: Log{7, 100}, Jitter: 0.5,
 	}
 	for _, change := range changes {
@@ -220,10 +218,8 @@ func randomWorld(r *rand.Rand) world {
 	}
 	for _, id := range append(slices.Clone(w.voters), "standby") {
 		e := ElectionInput{
-			LeaderView: LeaderView{
-				Self: id, Leader: "a", Term: 7, Line: ConnState(r.IntN(4)), Gossip: Liveness(r.IntN(5)), Heard: r.IntN(9) > 0,
-				Silent: time.Duration(r.IntN(1200)) * time.Millisecond, Mute: time.Duration(r.IntN(2)) * MuteAfter,
-			},
+			Self: id, Leader: "a", Term: 7, Line: ConnState(r.IntN(4)), Gossip: Liveness(r.IntN(5)), Heard: r.IntN(9) > 0,
+			Silent: time.Duration(r.IntN(1200)) * time.Millisecond, Mute: time.Duration(r.IntN(2)) * MuteAfter,
 			Voters: w.voters, Log: Log{7, uint64(100 + r.IntN(3))}, Fetching: r.IntN(8) == 0,
 			Attempted: r.IntN(4) == 0, SinceAttempt: time.Duration(r.IntN(2000)) * time.Millisecond,
 			Agreed: time.Duration(r.IntN(2)) * time.Second, Jitter: r.Float64(),

@@ -183,7 +183,7 @@ func TestDecide_KeepsDeadStandbys(t *testing.T) {
 	full := func(in Input) Input {
 		for len(in.Nodes) < datadir.MaxMembers {
 			id := fmt.Sprint("x", len(in.Nodes))
-			in.Nodes = append(in.Nodes, Node{ID: id, Name: id, Gossip: Alive, Placement: Placement{NeverVote: true}})
+			in.Nodes = append(in.Nodes, Node{ID: id, Name: id, Gossip: Alive, NeverVote: true})
 		}
 		return in
 	}

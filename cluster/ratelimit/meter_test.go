@@ -24,8 +24,8 @@ import (
 // other limits.
 func TestMeter_TakesWhatIsAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		namespace := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Requests: 100}})
-		greedy := []*meter{newMeter(quota.Limited{Identity: "greedy", Limits: hawser.Limits{Requests: 10}}), namespace}
+		namespace := newMeter(quota.Limited{Namespace: "n", Requests: 100})
+		greedy := []*meter{newMeter(quota.Limited{Identity: "greedy", Requests: 10}), namespace}
 		other, got := []*meter{namespace}, map[string]int{}
 		for range 60_000 {
 			if err := take(greedy, 1, 1); err == nil {
@@ -48,7 +48,7 @@ func TestMeter_TakesWhatIsAllowed(t *testing.T) {
 // A closed stream no longer counts against the stream limit.
 func TestMeter_TrafficAndStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := []*meter{newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Traffic: 1 << 20, Streams: 1}})}
+		m := []*meter{newMeter(quota.Limited{Namespace: "n", Traffic: 1 << 20, Streams: 1})}
 		charge(m, minBurst)
 		if wait := charge(m, 1<<20); wait < 900*time.Millisecond || wait > time.Second {
 			t.Errorf("the next MiB waits %v", wait)
@@ -83,7 +83,7 @@ func saveOf(name string) *hawserv1.SaveRequest {
 // agents.
 func TestMeter_LimitsTheSavesOfEachAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 10}})
+		m := newMeter(quota.Limited{Namespace: "n", Saves: 10})
 		ways := []any{
 			saveOf("loop"), &hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Save{Save: saveOf("loop")}},
 			&hawserv1.SaveAllRequest{Saves: []*hawserv1.SaveRequest{saveOf("partner"), saveOf("loop")}},
@@ -126,7 +126,7 @@ func (filledStream) RecvMsg(any) error        { return nil }
 // nor the request limit.
 func TestLimiter_RefusedStreamCountsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 1, Requests: 1, Streams: 1}})
+		m := newMeter(quota.Limited{Namespace: "n", Saves: 1, Requests: 1, Streams: 1})
 		k := New(sameLimits{})
 		k.stamp, k.meters = 1, map[subject]*meter{{namespace: "n"}: m}
 		save := func() error {

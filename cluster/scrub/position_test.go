@@ -28,7 +28,7 @@ func (v visited) Agent(id hawser.AgentID) (hawser.Agent, error) {
 // pass begins with the first agent again.
 func TestScrubber_PassResumesAfterRestarts(t *testing.T) {
 	const agents, stepsPerStart = 3 * skipAgents, 10
-	v := visited{aged: aged{agents: agents, looks: new(int)}, names: map[string]bool{}}
+	v := visited{agents: agents, looks: new(int), names: map[string]bool{}}
 	cfg := Config{
 		View: func() (View, error) { return v, nil }, Gate: NewGate(), Logger: slog.New(slog.DiscardHandler),
 		FS: disk.OS, PositionFile: filepath.Join(t.TempDir(), "scrub"),

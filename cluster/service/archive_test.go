@@ -273,7 +273,7 @@ func TestArchive_HostileImports(t *testing.T) {
 		agent := &snapshot.Agent{ID: hawser.AgentID{Namespace: namespace, Name: name}, Head: 1, Floor: 1}
 		return []*hawserv1.ImportRequest{good[0], {Items: [][]byte{snapshot.AppendItem(nil, agent)}}}
 	}
-	policy := &snapshot.Policy{Policy: hawser.Policy{Namespace: "default", Prefix: "e\u0301", Retention: hawser.Retention{KeepLast: 1}}}
+	policy := &snapshot.Policy{Namespace: "default", Prefix: "e\u0301", Retention: hawser.Retention{KeepLast: 1}}
 	floor := &snapshot.Floor{Namespace: "A B", Number: 1}
 	for name, m := range map[string][]*hawserv1.ImportRequest{
 		"an empty segment":        named("default", "a//b"),

@@ -86,7 +86,7 @@ func (s *Service) SetAudit(ctx context.Context, r *hawserv1.SetAuditRequest) (*h
 	if m.GetMaxAge().CheckValid() != nil {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "audit", Msg: "the retention period for audit entries is missing"}
 	}
-	c := &audit.SetSettings{Settings: audit.Settings{MaxAge: m.GetMaxAge().AsDuration(), MaxBytes: m.GetMaxBytes(), Reads: m.GetReads()}}
+	c := &audit.SetSettings{MaxAge: m.GetMaxAge().AsDuration(), MaxBytes: m.GetMaxBytes(), Reads: m.GetReads()}
 	return execute(ctx, s, r, "audit", "", c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.SetAuditResponse {
 		return &hawserv1.SetAuditResponse{Header: h}
 	})

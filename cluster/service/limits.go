@@ -42,7 +42,7 @@ func (s *Service) Limits(ctx context.Context, r *hawserv1.LimitsRequest) (*hawse
 
 // SetLimits implements hawserv1.ClusterServer. It is idempotent.
 func (s *Service) SetLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) (*hawserv1.SetLimitsResponse, error) {
-	c := &quota.SetLimits{Limited: quota.Limited{Identity: r.GetIdentity(), Namespace: r.GetNamespace(), Limits: wire.LimitsFromProto(r.GetLimits())}}
+	c := &quota.SetLimits{Identity: r.GetIdentity(), Namespace: r.GetNamespace(), Limits: wire.LimitsFromProto(r.GetLimits())}
 	var err error
 	switch {
 	case (c.Identity == "") == (c.Namespace == ""):

@@ -54,7 +54,7 @@ func TestRestore_Memory(t *testing.T) {
 		states = append(states, next)
 	}
 	for name, base := range map[string]*hawserv1.Base{"whole": nil, "after the first": baseOf(1, states[0]), "the same": baseOf(41, states[40])} {
-		stream := &slow{sent: sent[hawserv1.RestoreResponse]{ctx: t.Context()}}
+		stream := &slow{ctx: t.Context()}
 		runtime.ReadMemStats(&stream.begin)
 		if err := s.Restore(&hawserv1.RestoreRequest{Agent: &hawserv1.Agent{Name: "a"}, Base: base}, stream); err != nil {
 			t.Fatal(err)

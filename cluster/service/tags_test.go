@@ -22,9 +22,10 @@ func TestImport_RefusesTagsBelowLevel5(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer machine.Close()
-	item := snapshot.AppendItem(nil, &snapshot.Version{Kind: hawser.RequestSave, Segment: 1, Version: hawser.Version{
+	item := snapshot.AppendItem(nil, &snapshot.Version{
+		Kind: hawser.RequestSave, Segment: 1,
 		Number: 1, State: hawser.VersionLive, CreatedAt: time.Unix(1, 0), Tags: []string{"x"},
-	}})
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // do not wait for the level to rise
 	err = (&importer{b: &Backend{Machine: machine}}).take(ctx, [][]byte{item})

@@ -70,7 +70,7 @@ func TestTransact_RespondsInTime(t *testing.T) {
 					}
 				}
 				ctx, release := context.WithCancel(t.Context())
-				stream := &heard{sent: sent[hawserv1.TransactResponse]{ctx: ctx}, leave: release}
+				stream := &heard{ctx: ctx, leave: release}
 				_ = s.Transact(r, stream) // Transact returns when the caller disconnects
 				release()
 				if len(stream.messages) != 1 {

@@ -31,7 +31,7 @@ type logView struct{ log }
 func (l *log) view() (View, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &logView{log: log{events: slices.Clone(l.events), head: l.head, trimmed: l.trimmed}}, nil
+	return &logView{events: slices.Clone(l.events), head: l.head, trimmed: l.trimmed}, nil
 }
 
 func (v *logView) Events(after hawser.Revision, limit int) (events []hawser.Event, _ error) {

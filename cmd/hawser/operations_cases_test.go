@@ -68,7 +68,7 @@ func TestOperations_RestoredJournal(t *testing.T) {
 		}
 		s.save(s.name, client.Consume(pending))
 		_, err = s.agent().RestoreJournal(ctx, client.ArchivedJournal{Effects: cmdtest.Seq(io.ErrUnexpectedEOF, client.ArchivedEffect{
-			Effect: hawser.Effect{ID: "long", State: hawser.EffectDone, Policy: hawser.OnUnknownAsk, Result: long},
+			ID: "long", State: hawser.EffectDone, Policy: hawser.OnUnknownAsk, Result: long,
 		})})
 		if _, lookup := s.agent().ShowEffect(ctx, "long"); !errors.Is(err, io.ErrUnexpectedEOF) || !errors.Is(lookup, hawser.ErrNotFound) {
 			s.t.Errorf("an interrupted result: %v, %v", err, lookup)

@@ -106,7 +106,7 @@ func (r getter) metadata() (*metadata, error) {
 		return nil, err
 	}
 	if value == nil {
-		return &metadata{Settings: Settings{MaxAge: defaultAge, MaxBytes: defaultBytes}}, nil
+		return &metadata{MaxAge: defaultAge, MaxBytes: defaultBytes}, nil
 	}
 	b, err := table.Parse[metadata](value)
 	if err != nil {

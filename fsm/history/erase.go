@@ -62,9 +62,10 @@ func (e *Erase) apply(tx *table.Tx, user hawser.AgentID) (table.Result, error) {
 	if refusal != nil {
 		return c.Refuse(refusal)
 	}
-	same := Stored{Bytes: uint64(len(e.Same)), Content: record.Content{
-		Kind: record.Delta, Encoding: record.Raw, Size: uint64(len(e.Same)), CRC32C: record.Checksum(e.Same), Data: e.Same,
-	}}
+	same := Stored{
+		Bytes: uint64(len(e.Same)),
+		Kind:  record.Delta, Encoding: record.Raw, Size: uint64(len(e.Same)), CRC32C: record.Checksum(e.Same), Data: e.Same,
+	}
 	for p := e.From; p < e.To; p++ {
 		if err := c.unmarkErased(c.replaceContent(s, p, same)); err != nil {
 			return table.Result{}, err

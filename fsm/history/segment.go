@@ -222,7 +222,7 @@ func damagedPlace(at table.Place) error {
 // and returns the location of that data.
 func (c Histories) newSegment(parent table.Place, base record.Chain, content Stored) table.Place {
 	c.State.Segments++
-	s := &segment{segmentRecord: segmentRecord{parent: parent, base: base}, number: c.State.Segments}
+	s := &segment{parent: parent, base: base, number: c.State.Segments}
 	s.Changed, s.Implied = true, c.State.Level >= table.Level3 && parent.Segment == 0 && content.upload == nil
 	s.one[0] = content.entry()
 	s.entries = s.one[:]

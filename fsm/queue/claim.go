@@ -122,9 +122,9 @@ func (c *Claim) Apply(tx *table.Tx) (table.Result, error) {
 		slices.ContainsFunc(c.Topics, func(t Topic) bool { return !IsTopic(t.Name) }) {
 		return tx.Refuse(table.Invalid("claim due", "invalid prefix or topic, or too many leases or topics"))
 	}
-	s := selection{Index: Index{Tx: tx, isGranting: true}, command: c}
+	s := selection{Tx: tx, isGranting: true, command: c}
 	for _, t := range c.Topics {
-		s.sources = append(s.sources, source{Candidate: Candidate{Topic: t}, isStale: true})
+		s.sources = append(s.sources, source{Topic: t, isStale: true})
 	}
 	refusal, err := s.grantAll()
 	if err != nil || refusal != nil && len(s.grants) == 0 {

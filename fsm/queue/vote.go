@@ -112,9 +112,9 @@ func (x Index) deriveVote(s *subject, old, step *entry, edit func(*attempts)) en
 		return entry{}
 	}
 	e := entry{
-		placement: placement{prefix: s.rules.prefix, topic: hawser.TopicVotes, isRunning: s.hasVoteClaim},
-		reason:    hawser.DueVote,
-		attempts:  old.at(a.Live, edit),
+		prefix: s.rules.prefix, topic: hawser.TopicVotes, isRunning: s.hasVoteClaim,
+		reason:   hawser.DueVote,
+		attempts: old.at(a.Live, edit),
 	}
 	if e.isRunning {
 		if !old.isRunning {

@@ -77,7 +77,7 @@ func TestRecent_GrowsWithAgents(t *testing.T) {
 		recent := NewRowCache(agentBytes)
 		for id := range uint64(rows) {
 			tx := NewTx(empty{}, recent, nil, State{Level: Level1, Agents: agents})
-			counts.Add(tx, id, &count{Row: Row{Changed: true}, id: id, value: id + 1})
+			counts.Add(tx, id, &count{Changed: true, id: id, value: id + 1})
 			if err := tx.Finish(); err != nil {
 				t.Fatal(err)
 			}

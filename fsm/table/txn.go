@@ -17,7 +17,7 @@ type Txn struct {
 // Txns describes how [Txn] rows are stored and cached.
 var Txns = Family[hawser.TxnID, *Txn]{
 	Prefix: PrefixTxn, What: "transaction", New: func(id hawser.TxnID) *Txn {
-		return &Txn{TxnRecord: TxnRecord{Txn: txn.Txn{ID: id}}}
+		return &Txn{ID: id}
 	}, Cached: true,
 }
 

@@ -70,9 +70,9 @@ func (h *Header) IsFull() bool { return h.ProtectedBytes >= h.MaxBytes }
 // Status describes the log at the given cluster time.
 func (h *Header) Status(now int64) hawser.TxnLogStatus {
 	s := hawser.TxnLogStatus{
-		Namespace:      h.Namespace,
-		TxnLogSettings: hawser.TxnLogSettings{Keep: time.Duration(h.Keep), MaxBytes: h.MaxBytes},
-		Entries:        h.Entries, Bytes: h.Bytes, ProtectedBytes: h.ProtectedBytes,
+		Namespace: h.Namespace,
+		Keep:      time.Duration(h.Keep), MaxBytes: h.MaxBytes,
+		Entries: h.Entries, Bytes: h.Bytes, ProtectedBytes: h.ProtectedBytes,
 		Shortened: h.Evicted != 0 && now-h.Evicted < h.Keep,
 		Full:      h.IsFull(),
 	}

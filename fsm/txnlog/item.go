@@ -30,9 +30,7 @@ func ItemOf(t *table.TxnRecord, past bool) *snapshot.Transaction {
 // RecordOf is the inverse of [ItemOf].
 func RecordOf(item *snapshot.Transaction) table.TxnRecord {
 	t := table.TxnRecord{
-		Txn: txn.Txn{
-			ID: item.ID, Manual: item.Manual, Begun: item.Begun, Deadline: item.Deadline, State: item.State, Decided: item.Decided, Reason: item.Reason,
-		},
+		ID: item.ID, Manual: item.Manual, Begun: item.Begun, Deadline: item.Deadline, State: item.State, Decided: item.Decided, Reason: item.Reason,
 		Digest: item.Digest, BegunRev: item.BegunAt, DecidedRev: item.DecidedAt, Repeat: table.TxnRepeat(item.Repeat), Undo: table.TxnUndo(item.Undo),
 	}
 	for _, p := range item.Participants {

@@ -37,9 +37,10 @@ func withAgents(t *testing.T, p backupstore.Place, at time.Time, secrets encrypt
 				&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: name}, Head: 1, Live: 1, Versions: 1, Created: 1},
 				&snapshot.Segment{ID: segment},
 				&snapshot.Content{Segment: segment, Content: record.EncodeKeyframe(state)},
-				&snapshot.Version{Kind: hawser.RequestSave, Segment: segment, Version: hawser.Version{
+				&snapshot.Version{
+					Kind: hawser.RequestSave, Segment: segment,
 					Number: 1, Size: int64(len(state)), SHA256: sha256.Sum256(state), State: hawser.VersionLive, CreatedAt: at,
-				}},
+				},
 			} {
 				if err := w.Append(item); err != nil {
 					return err

@@ -46,9 +46,10 @@ func agentWith(name string, segment uint64) []snapshot.Item {
 		&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: name}, Head: 1, Live: 1, Versions: 1},
 		&snapshot.Segment{ID: segment, Shared: true},
 		&snapshot.Content{Segment: segment, Content: record.EncodeKeyframe(state)},
-		&snapshot.Version{Kind: hawser.RequestSave, Segment: segment, Version: hawser.Version{
+		&snapshot.Version{
+			Kind: hawser.RequestSave, Segment: segment,
 			Number: 1, Size: int64(len(state)), SHA256: sha256.Sum256(state), State: hawser.VersionLive, CreatedAt: time.Unix(1, 0),
-		}},
+		},
 	}
 }
 
@@ -56,7 +57,7 @@ func agentWith(name string, segment uint64) []snapshot.Item {
 func TestReplay_ComparesCounts(t *testing.T) {
 	id := hawser.AgentID{Namespace: "default", Name: "z"}
 	base := archiveOf(t, baseHeader, append(agentWith("z", 5),
-		&snapshot.Message{Message: hawser.Message{Agent: id, Number: 1, SentAt: time.Unix(1, 0), From: hawser.VersionRef{Agent: id, Number: 1}}}, &snapshot.Inbox{ID: id, Last: 1})...)
+		&snapshot.Message{Agent: id, Number: 1, SentAt: time.Unix(1, 0), From: hawser.VersionRef{Agent: id, Number: 1}}, &snapshot.Inbox{ID: id, Last: 1})...)
 	if _, err := restoreOn(t, base, sample(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +151,7 @@ func TestReplay_PurgeRevivesNoMessage(t *testing.T) {
 	id := hawser.AgentID{Namespace: "default", Name: "z"}
 	users := []hawser.AgentID{id}
 	message := func(number uint64) *snapshot.Message {
-		return &snapshot.Message{Message: hawser.Message{Agent: id, Number: number, SentAt: time.Unix(1, 0), From: hawser.VersionRef{Agent: id, Number: 1}}}
+		return &snapshot.Message{Agent: id, Number: number, SentAt: time.Unix(1, 0), From: hawser.VersionRef{Agent: id, Number: 1}}
 	}
 	send := func(w *increment.Writer, number uint64) error {
 		return errors.Join(w.Put(increment.MessageKey(id, number), users, message(number)), w.Put(increment.InboxKey(id), users, &snapshot.Inbox{ID: id, Last: number}))

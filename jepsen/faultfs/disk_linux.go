@@ -83,7 +83,7 @@ func (d *Disk) start() error {
 	syscall.ForkLock.RLock() // prevent forks until the device is close-on-exec
 	defer syscall.ForkLock.RUnlock()
 	var err error
-	d.server, err = fs.Mount(d.mount, d.root, &fs.Options{MountOptions: fuse.MountOptions{DirectMount: true, DirectMountStrict: true, FsName: sourceOf(os.Getpid()), Name: "faultfs"}})
+	d.server, err = fs.Mount(d.mount, d.root, &fs.Options{DirectMount: true, DirectMountStrict: true, FsName: sourceOf(os.Getpid()), Name: "faultfs"})
 	if err != nil {
 		return fmt.Errorf("mount %s: %w", d.mount, err)
 	}

@@ -206,7 +206,7 @@ func TestExplore_Soaks(t *testing.T) {
 func TestRunCases(t *testing.T) {
 	var verdicts []check.Verdict
 	run := func(_ context.Context, p world.Plan) (outcome, error) {
-		return outcome{plan: p, Result: world.Result{Verdicts: verdicts}}, nil
+		return outcome{plan: p, Verdicts: verdicts}, nil
 	}
 	if err := runCases(t.Context(), "cases.txt", run, io.Discard); err != nil {
 		t.Error(err)
@@ -229,7 +229,7 @@ func TestParseCases_NeedsAScript(t *testing.T) {
 
 // Claim: a run does not fail just because its clients wrote or restored no archive.
 func TestFindings_NoArchiveIsNoFailure(t *testing.T) {
-	o := outcome{Result: world.Result{Verdicts: []check.Verdict{check.Archives(nil, nil, nil), check.Unarchived(nil, nil)}}}
+	o := outcome{Verdicts: []check.Verdict{check.Archives(nil, nil, nil), check.Unarchived(nil, nil)}}
 	if found := o.findings(); len(found) > 0 {
 		t.Errorf("found %+v", found)
 	}
@@ -247,7 +247,7 @@ func TestDetectedBy(t *testing.T) {
 		{check.Verdict{Name: "restores from archives", Checked: 1, Violations: []string{"x"}}, false},
 		{check.Verdict{Name: "archives", Inconclusive: "x"}, false},
 	} {
-		if by := detectedBy(m, outcome{Result: world.Result{Verdicts: []check.Verdict{tt.verdict}}}); (by != "") != tt.finds {
+		if by := detectedBy(m, outcome{Verdicts: []check.Verdict{tt.verdict}}); (by != "") != tt.finds {
 			t.Errorf("%+v: found by %q", tt.verdict, by)
 		}
 	}

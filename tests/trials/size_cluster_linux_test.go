@@ -44,7 +44,7 @@ func startProgram(t *testing.T, nodes int) *cmdtest.Cluster {
 func startSized(t *testing.T, store string, count int) *sized {
 	t.Helper()
 	begin := time.Now()
-	s := &sized{growing: growing{Cluster: startProgram(t, 3)}, count: count}
+	s := &sized{Cluster: startProgram(t, 3), count: count}
 	cmdtest.NoError(t, s.StopAll(t.Context()))
 	s.adopt(t, store)
 	for pair := range strings.SplitSeq(*sizeEnv, ",") {

@@ -40,14 +40,14 @@ type state struct {
 
 func newState() *state {
 	return &state{
-		embedded: embedded{Notes: map[string]string{}, session: "open"},
-		Items:    []item{{"a", map[string]string{}}, {"b", map[string]string{}}},
-		ByKey:    map[int]*item{1: {Name: "one"}, 2: {Name: "two"}},
-		Inline:   item{"inline", map[string]string{}},
-		Any:      map[string]any{"n": 1, "typed": &item{}, "list": []any{map[string]any{"n": 2}}},
-		Big:      big.NewInt(1),
-		At:       time.Now(),
-		Handler:  func() string { return "handled" },
+		Notes: map[string]string{}, session: "open",
+		Items:   []item{{"a", map[string]string{}}, {"b", map[string]string{}}},
+		ByKey:   map[int]*item{1: {Name: "one"}, 2: {Name: "two"}},
+		Inline:  item{"inline", map[string]string{}},
+		Any:     map[string]any{"n": 1, "typed": &item{}, "list": []any{map[string]any{"n": 2}}},
+		Big:     big.NewInt(1),
+		At:      time.Now(),
+		Handler: func() string { return "handled" },
 	}
 }
 

@@ -208,7 +208,7 @@ func (s *term) endingTokens(now time.Time) (due []alert.Signal) {
 	for _, t := range s.finder.Tokens() {
 		if t.IsDue(now) {
 			due = append(due, alert.Signal{
-				Key:  alert.Key{Agent: alert.Cluster, Kind: alert.Token, Number: uint64(t.Ends.UnixNano())},
+				Agent: alert.Cluster, Kind: alert.Token, Number: uint64(t.Ends.UnixNano()),
 				Text: fmt.Sprintf("an access token ends on %s UTC; \"hawser token list\" names it", t.Ends.UTC().Format(time.DateTime)),
 			})
 		}

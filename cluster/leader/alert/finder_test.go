@@ -323,7 +323,7 @@ func TestFinder_QuarantineAndToken(t *testing.T) {
 	l := newTestLeader(t, table.Level2)
 	l.save("recovery/crew/a", "action=quarantine")
 	l.save("recovery/crew/b", "action=restart")
-	l.tokens = []condition.Token{{Identity: "ci", Lifetime: condition.Lifetime{Begins: l.now, Ends: l.now.Add(60 * time.Hour)}}}
+	l.tokens = []condition.Token{{Identity: "ci", Begins: l.now, Ends: l.now.Add(60 * time.Hour)}}
 	l.after(time.Second, 0)
 	l.apply(&fsm.RaiseLevel{Level: table.Level3})
 	l.after(time.Second, 1, "crew/a agent-quarantined: the agent is in quarantine")

@@ -93,7 +93,7 @@ func (w *queueWatch) check(tx *table.Tx, b queue.Backlog, earlier map[queue.ID]t
 	if now.Sub(since) < alert.Poll || now.Sub(b.Since) < alert.Poll {
 		return nil
 	}
-	w.signals[b.Oldest] = alert.Signal{Key: alert.Key{Agent: b.Oldest, Kind: alert.NoWorker, Number: a.Live}, Text: alert.Clip(text)}
+	w.signals[b.Oldest] = alert.Signal{Agent: b.Oldest, Kind: alert.NoWorker, Number: a.Live, Text: alert.Clip(text)}
 	return nil
 }
 

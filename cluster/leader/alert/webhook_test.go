@@ -56,7 +56,7 @@ func machineWithSignal(t *testing.T) (*fsm.Machine, func(fsm.Command) error) {
 	for _, c := range []fsm.Command{
 		&fsm.LeaderStart{Term: 1, Node: "n1", ClusterID: [16]byte{1}, Generation: 1},
 		&fsm.RaiseLevel{Level: table.Level3},
-		&alert.Set{Begin: []alert.Signal{{Key: alert.Key{Agent: alert.Cluster, Kind: alert.Token}}}},
+		&alert.Set{Begin: []alert.Signal{{Agent: alert.Cluster, Kind: alert.Token}}},
 	} {
 		if err := apply(c); err != nil {
 			t.Fatal(err)
@@ -200,10 +200,10 @@ func TestPost_KeepsTheURLSecret(t *testing.T) {
 // Claim: the text for a chat is short, and a question cannot add lines or mentions to it.
 func TestMessage_TextIsSafeForAChat(t *testing.T) {
 	signals := []alert.Signal{
-		{Key: alert.Key{Agent: hawser.AgentID{Namespace: "shop", Name: "runs/a"}, Kind: alert.Question}, Text: "<!channel>\nA & B?", Serial: 7},
+		{Agent: hawser.AgentID{Namespace: "shop", Name: "runs/a"}, Kind: alert.Question, Text: "<!channel>\nA & B?", Serial: 7},
 	}
 	for range maxLines + 1 {
-		signals = append(signals, alert.Signal{Key: alert.Key{Agent: alert.Cluster, Kind: alert.Token}, Text: "soon"})
+		signals = append(signals, alert.Signal{Agent: alert.Cluster, Kind: alert.Token, Text: "soon"})
 	}
 	m := messageOf(2, signals)
 	want := "Hawser agent-waits (`runs/a` in `shop`): `&lt;!channel&gt; A &amp; B?`\n" +
@@ -225,7 +225,7 @@ func TestMessage_UntrustedTextStaysInCode(t *testing.T) {
 	} {
 		signals := make([]alert.Signal, maxLines)
 		for i := range signals {
-			signals[i] = alert.Signal{Key: alert.Key{Agent: hawser.AgentID{Namespace: "default", Name: text}, Kind: alert.Question}, Text: text}
+			signals[i] = alert.Signal{Agent: hawser.AgentID{Namespace: "default", Name: text}, Kind: alert.Question, Text: text}
 		}
 		m := messageOf(1, signals)
 		if n := utf8.RuneCountInString(m.Text); n > 2000 || !strings.HasPrefix(m.Text, "Hawser") || m.Signals[maxLines-1].Text != text {

@@ -130,7 +130,7 @@ func (g *group) round(ctx context.Context) (pause time.Duration) {
 		case command != nil:
 			proposing.Go(func() { g.propose(ctx, c, command) })
 		case c.isAbandoned() || !time.Now().Before(c.deadline):
-			c.finish(ctx, outcome{Grants: Grants{Proposed: time.Now(), Time: table.Unix(p.now)}})
+			c.finish(ctx, outcome{Proposed: time.Now(), Time: table.Unix(p.now)})
 		default:
 			p.pause = min(p.pause, time.Until(c.deadline))
 		}

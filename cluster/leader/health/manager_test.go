@@ -143,7 +143,7 @@ func (m *Manager) apply(c fsm.Command, res fsm.Result) {
 // report returns a report from an agent's owner.
 func report(name, problem string) Report {
 	return Report{
-		Agent: agentOf(name), Lease: leaseOf("owner of " + name), HealthReport: hawser.HealthReport{Problem: problem},
+		Agent: agentOf(name), Lease: leaseOf("owner of " + name), Problem: problem,
 	}
 }
 

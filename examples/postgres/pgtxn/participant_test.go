@@ -114,8 +114,8 @@ func discard(t *testing.T, pool *pgxpool.Pool) {
 
 func (f *fixture) participant(o owner) *Participant {
 	return &Participant{
-		database: database{pool: f.pool, lockTimeout: 100 * time.Millisecond, idleTimeout: 5 * time.Second},
-		cfg:      Config{Work: count, Logger: slog.New(slog.DiscardHandler)}, owner: o, turn: make(chan struct{}, 1),
+		pool: f.pool, lockTimeout: 100 * time.Millisecond, idleTimeout: 5 * time.Second,
+		cfg: Config{Work: count, Logger: slog.New(slog.DiscardHandler)}, owner: o, turn: make(chan struct{}, 1),
 		ask: func(_ context.Context, id hawser.PreparedID) (hawser.TxnInfo, error) {
 			if info, ok := f.txns[id.Txn]; ok {
 				return info, nil

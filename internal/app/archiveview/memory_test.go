@@ -29,9 +29,9 @@ func TestView_BoundedMemory(t *testing.T) {
 		err = w.Append(&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: fmt.Sprintf("%07d/a", n)}, Head: 1, Floor: 1})
 	}
 	for n := uint64(1); err == nil && n <= decisions; n++ {
-		err = w.Append(&snapshot.Decision{Transaction: snapshot.Transaction{
+		err = w.Append(&snapshot.Decision{
 			ID: hawser.TxnID{Namespace: "default", ID: fmt.Sprint(n)}, State: hawser.TxnAborted, BegunAt: n, DecidedAt: n + 1,
-		}})
+		})
 	}
 	if err := errors.Join(err, w.Close()); err != nil {
 		t.Fatal(err)

@@ -41,13 +41,13 @@ func TestSizes_CountCompressedBytes(t *testing.T) {
 	noise := make([]byte, 60_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	message := func(name string, payload []byte) snapshot.Item {
-		return &snapshot.Message{Message: hawser.Message{Agent: id(name), Number: 1, From: hawser.VersionRef{Agent: id("b"), Number: 1}, Payload: payload}}
+		return &snapshot.Message{Agent: id(name), Number: 1, From: hawser.VersionRef{Agent: id("b"), Number: 1}, Payload: payload}
 	}
 	a := archiveOfItems(t,
 		&snapshot.Agent{ID: id("b"), Head: 1, Floor: 1}, &snapshot.Agent{ID: id("noise/a"), Head: 1, Floor: 1},
 		message("noise/a", noise[:20_000]), message("zeros", make([]byte, 60_000)),
 		&snapshot.Journal{Number: 1},
-		&snapshot.Effect{Journal: 1, Sequence: 1, Since: 1, Effect: hawser.Effect{ID: "e", State: hawser.EffectDone, Policy: 1, Result: noise[20_000:]}},
+		&snapshot.Effect{Journal: 1, Sequence: 1, Since: 1, ID: "e", State: hawser.EffectDone, Policy: 1, Result: noise[20_000:]},
 		&snapshot.Journal{Number: 2, Owner: id("fork"), Parent: 1, Position: 2},
 	)
 	var got []string

@@ -26,9 +26,10 @@ func TestTimeRange_ExactInLongHistory(t *testing.T) {
 		items = append(items, &snapshot.Segment{ID: n}, &snapshot.Content{Segment: n, Content: content})
 	}
 	for n := uint64(1); n <= versions; n++ {
-		items = append(items, &snapshot.Version{Kind: hawser.RequestSave, Segment: n, Version: hawser.Version{
+		items = append(items, &snapshot.Version{
+			Kind: hawser.RequestSave, Segment: n,
 			Number: n, State: hawser.VersionLive, CreatedAt: time.Unix(int64(n), 7), Instance: strings.Repeat("i", 1000),
-		}})
+		})
 	}
 	oldest, newest, err := Of(archiveOfItems(t, items...)).TimeRange(t.Context())
 	if err != nil {

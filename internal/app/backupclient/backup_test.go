@@ -100,7 +100,7 @@ func TestBackup_SlowLocation(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		conn := simtest.Start(t)
 		simtest.AwaitLevel(t, conn)
-		options := BackupOptions{Options: Options{Stall: time.Second}, Incremental: true}
+		options := BackupOptions{Stall: time.Second, Incremental: true}
 		place := slowDirectory{Directory: backupstore.Directory(t.TempDir()), delay: 2 * options.Stall}
 		for _, wantIncrement := range []bool{false, true} {
 			if _, err := conn.Agent("a").Save(t.Context(), fmt.Append(nil, wantIncrement), client.Overwrite()); err != nil {

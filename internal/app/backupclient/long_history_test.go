@@ -55,10 +55,11 @@ func longHistory(tb testing.TB, versions uint64) *snapshot.Archive {
 		}
 		for n := uint64(1); n <= versions && err == nil; n++ {
 			state := smallState(n)
-			v := &snapshot.Version{Kind: hawser.RequestSave, Segment: n, Version: hawser.Version{
+			v := &snapshot.Version{
+				Kind: hawser.RequestSave, Segment: n,
 				Number: n, Parent: n - 1, State: hawser.VersionLive, Revision: hawser.Revision(n), CreatedAt: now,
 				Size: int64(len(state)), StoredSize: int64(len(state)), SHA256: sha256.Sum256(state),
-			}}
+			}
 			binary.BigEndian.PutUint64(v.Nonce[:], n)
 			err = w.Append(v)
 		}

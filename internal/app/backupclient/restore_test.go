@@ -165,7 +165,7 @@ func TestRestore_AgentWithOnlyAMessage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		message := &snapshot.Message{Message: hawser.Message{Agent: id, Number: 1, Revision: 5, SentAt: time.Now(), Payload: []byte("hello")}}
+		message := &snapshot.Message{Agent: id, Number: 1, Revision: 5, SentAt: time.Now(), Payload: []byte("hello")}
 		message.From = hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: "sender"}, Number: 1}
 		if err := errors.Join(w.Append(&snapshot.Floor{Namespace: "default", Number: 7}), w.Append(message), w.Append(&snapshot.Inbox{ID: id, Last: 1}), w.Close()); err != nil {
 			t.Fatal(err)

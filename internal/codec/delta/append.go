@@ -16,7 +16,7 @@ func EncodeAppend(baseSize, keep int64, tail []byte) []byte {
 	}
 	w.pending = len(tail)
 	w.finish()
-	h := header{Info: Info{BaseSize: baseSize, Size: keep + int64(len(tail))}, literals: int64(len(tail)), crc: checksum(tail), ops: w.ops}
+	h := header{BaseSize: baseSize, Size: keep + int64(len(tail)), literals: int64(len(tail)), crc: checksum(tail), ops: w.ops}
 	if len(tail) < minPackedTail {
 		return h.appendPlain(make([]byte, 0, maxHeader+len(h.ops)+len(tail)), tail)
 	}

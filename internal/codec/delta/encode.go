@@ -57,7 +57,7 @@ func encode(base, target []byte, maxLiterals int, write func(h header, dst, lite
 // result returns the delta that consists of the ops and literals in s.
 func (s *scratch) result(base, target []byte, write func(h header, dst, literals []byte) []byte) []byte {
 	h := header{
-		Info:     Info{BaseSize: int64(len(base)), Size: int64(len(target))},
+		BaseSize: int64(len(base)), Size: int64(len(target)),
 		literals: int64(len(s.w.literals)), crc: checksum(s.w.literals), ops: s.w.ops,
 	}
 	return write(h, make([]byte, 0, maxHeader+len(h.ops)+len(s.w.literals)/2), s.w.literals)

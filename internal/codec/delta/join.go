@@ -109,6 +109,6 @@ func (p parts) plain(base int64) []byte {
 		}
 	}
 	w.finish()
-	h := header{Info: Info{BaseSize: base, Size: p.size}, literals: int64(len(w.literals)), crc: checksum(w.literals), ops: w.ops}
+	h := header{BaseSize: base, Size: p.size, literals: int64(len(w.literals)), crc: checksum(w.literals), ops: w.ops}
 	return h.appendPlain(make([]byte, 0, maxHeader+len(w.ops)+len(w.literals)), w.literals)
 }

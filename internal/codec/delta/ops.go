@@ -54,7 +54,7 @@ type opReader struct {
 }
 
 func newOpReader(h header) opReader {
-	return opReader{reader: reader{b: h.ops}, base: h.BaseSize, left: h.Size, literals: h.literals}
+	return opReader{b: h.ops, base: h.BaseSize, left: h.Size, literals: h.literals}
 }
 
 // read returns the next op, or false at the end or on an invalid op. Call finish to distinguish the

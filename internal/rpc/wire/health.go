@@ -68,11 +68,12 @@ func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 
 // healthReport converts the report's fields without validating them. It omits the lease and agent.
 func healthReport(m *hawserv1.HealthReport) HealthReport {
-	r := HealthReport{Token: m.GetToken(), HealthReport: hawser.HealthReport{
+	r := HealthReport{
+		Token: m.GetToken(),
 		Steps: m.GetSteps(), Waiting: m.GetWaiting(), Problem: m.GetProblem(), Limit: max(m.GetLimit().AsDuration(), 0), Took: max(m.GetTook().AsDuration(), 0),
 		Observed: m.GetObserved(), Odd: m.GetOdd(), LastOdd: m.GetLastOdd(), Yield: m.GetYield(), WaitsFor: m.GetWaitsFor(),
 		Warnings: slices.Clone(m.GetWarnings()),
-	}}
+	}
 	for _, metric := range m.GetMetrics() {
 		r.Metrics = append(r.Metrics, hawser.Metric{Name: metric.GetName(), Value: metric.GetValue()})
 	}

@@ -18,10 +18,8 @@ import (
 func sampleReport() HealthReport {
 	return HealthReport{
 		Lease: hawser.LeaseID{1}, Agent: hawser.AgentID{Namespace: "team", Name: "a/b"}, Token: 7,
-		HealthReport: hawser.HealthReport{
-			Steps: 9, Waiting: true, Limit: time.Minute, Problem: "torn", Took: time.Second, Metrics: []hawser.Metric{{Name: "m", Value: 2.5}},
-			Observed: 100, Odd: 11, LastOdd: "m", Yield: true, WaitsFor: "a message", Warnings: []string{"a write is lost"},
-		},
+		Steps: 9, Waiting: true, Limit: time.Minute, Problem: "torn", Took: time.Second, Metrics: []hawser.Metric{{Name: "m", Value: 2.5}},
+		Observed: 100, Odd: 11, LastOdd: "m", Yield: true, WaitsFor: "a message", Warnings: []string{"a write is lost"},
 	}
 }
 

@@ -93,7 +93,7 @@ func TxnLogToProto(h *hawserv1.Header, s hawser.TxnLogStatus) *hawserv1.ShowTran
 // TxnLogFromProto converts the response about a namespace's transaction log.
 func TxnLogFromProto(namespace string, m *hawserv1.ShowTransactionLogResponse) hawser.TxnLogStatus {
 	s := hawser.TxnLogStatus{
-		Namespace: namespace, TxnLogSettings: hawser.TxnLogSettings{Keep: m.GetKeep().AsDuration(), MaxBytes: m.GetMaxBytes()},
+		Namespace: namespace, Keep: m.GetKeep().AsDuration(), MaxBytes: m.GetMaxBytes(),
 		Entries: m.GetEntries(), Bytes: m.GetBytes(), ProtectedBytes: m.GetProtectedBytes(), Shortened: m.GetShortened(), Full: m.GetFull(),
 	}
 	if m.GetSince() != nil {

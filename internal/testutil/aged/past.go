@@ -82,11 +82,9 @@ func prunedHistory() []snapshot.Item {
 		items = append(items, segment(n, state)...)
 		versions = append(versions, &snapshot.Version{
 			Kind: hawser.RequestSave, Segment: n,
-			Version: hawser.Version{
-				Number: n, Parent: n - 1, State: hawser.VersionLive, Revision: hawser.Revision(n),
-				CreatedAt: created.Add(time.Duration(n) * time.Hour), ContentType: "application/json",
-				SHA256: sha256.Sum256(state), Size: int64(len(state)), StoredSize: int64(len(state)),
-			},
+			Number: n, Parent: n - 1, State: hawser.VersionLive, Revision: hawser.Revision(n),
+			CreatedAt: created.Add(time.Duration(n) * time.Hour), ContentType: "application/json",
+			SHA256: sha256.Sum256(state), Size: int64(len(state)), StoredSize: int64(len(state)),
 		})
 	}
 	return append(items, versions...)
@@ -96,7 +94,7 @@ func prunedHistory() []snapshot.Item {
 func segment(id uint64, state []byte) []snapshot.Item {
 	content := &snapshot.Content{
 		Segment: id,
-		Content: record.Content{Kind: record.Keyframe, Encoding: record.Raw, Size: uint64(len(state)), CRC32C: record.Checksum(state)},
+		Kind:    record.Keyframe, Encoding: record.Raw, Size: uint64(len(state)), CRC32C: record.Checksum(state),
 	}
 	items := []snapshot.Item{&snapshot.Segment{ID: id}, content}
 	if len(state) <= record.MaxInline {

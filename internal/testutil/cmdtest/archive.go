@@ -39,10 +39,8 @@ func Items(agents ...Agent) [][]byte {
 		}
 		for i, state := range a.States {
 			add(&snapshot.Version{
-				Version: hawser.Version{
-					Number: uint64(i + 1), Parent: uint64(i), Size: int64(len(state)), SHA256: sha256.Sum256([]byte(state)), State: hawser.VersionLive,
-					CreatedAt: time.Unix(1_700_000_000+int64(i)*60, 0), Revision: hawser.Revision(i + 1), Labels: map[string]string{"step": fmt.Sprint(i + 1)},
-				},
+				Number: uint64(i + 1), Parent: uint64(i), Size: int64(len(state)), SHA256: sha256.Sum256([]byte(state)), State: hawser.VersionLive,
+				CreatedAt: time.Unix(1_700_000_000+int64(i)*60, 0), Revision: hawser.Revision(i + 1), Labels: map[string]string{"step": fmt.Sprint(i + 1)},
 				Kind: hawser.RequestSave, Segment: segment - n + uint64(i) + 1,
 			})
 		}

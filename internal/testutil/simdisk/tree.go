@@ -26,7 +26,7 @@ type inode struct {
 }
 
 func newInode(mode fs.FileMode) *inode {
-	n := &inode{mode: mode, modified: time.Now(), content: content{stored: map[int64]*page{}, cached: map[int64]*cachedPage{}}}
+	n := &inode{mode: mode, modified: time.Now(), stored: map[int64]*page{}, cached: map[int64]*cachedPage{}}
 	if mode.IsDir() {
 		n.names, n.storedNames = map[string]*inode{}, map[string]*inode{}
 	}

@@ -146,7 +146,7 @@ func (w *world) prepareResident(ctx context.Context) (err error) {
 	}
 	// The nodes' first archive is empty, so most seeds add one whose download takes several requests.
 	return retry(ctx, func(ctx context.Context) error {
-		o := backupclient.BackupOptions{Options: backupclient.Options{Secrets: w.backups.keys.secrets()}}
+		o := backupclient.BackupOptions{Secrets: w.backups.keys.secrets()}
 		_, err := backupclient.Backup(ctx, w.backups.resident.conn, w.place(w.location.Bucket, operator, nil), o)
 		return err // an attempt fails if a node has written an archive in the same second
 	})

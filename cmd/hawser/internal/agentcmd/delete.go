@@ -102,7 +102,7 @@ func trashAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cli
 	if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
 		return err
 	}
-	left := leftovers{Remains: thread.Remains{RestOfThreads: thread.Names(rest)}}
+	left := leftovers{RestOfThreads: thread.Names(rest)}
 	if err := deleteAgent(ctx, env, c, conn, &left); err != nil {
 		return err
 	}

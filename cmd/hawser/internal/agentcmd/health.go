@@ -134,7 +134,7 @@ func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]c
 			if r.LastOdd != "" {
 				what += ", most recently: " + r.LastOdd
 			}
-			list = append(list, cmdutil.AnomalyView{Anomaly: jsonview.Anomaly{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, What: what}, Instance: h.Instance})
+			list = append(list, cmdutil.AnomalyView{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, What: what, Instance: h.Instance})
 		}
 	}
 	return list, nil

@@ -22,7 +22,7 @@ func TestSummarise(t *testing.T) {
 		calls.Fail(errors.New("refused"))
 	}
 	got := summarise(Plan{Clients: 2, Agents: 4, Size: 8}, &calls, 5*time.Second)
-	want := Result{Clients: 2, Agents: 4, Size: 8, DurationS: 5, Ops: 10, OpsS: 2, Times: loadgen.Times{P50: 2, P99: 2, Max: 2}, P95: 2, Errors: 3}
+	want := Result{Clients: 2, Agents: 4, Size: 8, DurationS: 5, Ops: 10, OpsS: 2, P50: 2, P99: 2, Max: 2, P95: 2, Errors: 3}
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}

@@ -57,10 +57,10 @@ func TestGapTracker_Restart(t *testing.T) {
 
 // Claim: the keys of the result have their documented meaning and units.
 func TestSummariseFailover(t *testing.T) {
-	got := summariseFailover(Result{Clients: 4, Size: 64, DurationS: 5, Ops: 10, Times: loadgen.Times{P50: 1, P99: 3, Max: 4}, Errors: 2},
+	got := summariseFailover(Result{Clients: 4, Size: 64, DurationS: 5, Ops: 10, P50: 1, P99: 3, Max: 4, Errors: 2},
 		250*time.Millisecond, 1500*time.Millisecond)
 	want := FailoverResult{
-		Clients: 4, Size: 64, DurationS: 5, Writes: 10, Errors: 2, Times: loadgen.Times{P50: 1, P99: 3, Max: 4}, LongestGap: 250, LongestGapAt: 1.5,
+		Clients: 4, Size: 64, DurationS: 5, Writes: 10, Errors: 2, P50: 1, P99: 3, Max: 4, LongestGap: 250, LongestGapAt: 1.5,
 	}
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)

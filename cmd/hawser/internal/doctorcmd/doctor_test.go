@@ -93,7 +93,7 @@ func TestDoctor_Backups(t *testing.T) {
 	dir := t.TempDir()
 	at := time.Now()
 	check := func(cluster string, now time.Time) []string {
-		e := &report{ReportView: ReportView{ClusterID: cluster}, maxBackupAge: 8 * time.Hour}
+		e := &report{ClusterID: cluster, maxBackupAge: 8 * time.Hour}
 		e.checkBackups(t.Context(), dir, nil, now)
 		return findingNames(e.Findings)
 	}

@@ -183,7 +183,7 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 		}
 	}
 	tokens := jsonview.All(state.Tokens, func(t client.AccessToken) condition.Token {
-		return condition.Token{ID: t.ID, Identity: t.Identity, Lifetime: condition.Lifetime{Begins: t.CreatedAt, Ends: t.ExpiresAt}}
+		return condition.Token{ID: t.ID, Identity: t.Identity, Begins: t.CreatedAt, Ends: t.ExpiresAt}
 	})
 	for _, t := range condition.Unreplaced(tokens) {
 		if !t.IsNear(s.now) {

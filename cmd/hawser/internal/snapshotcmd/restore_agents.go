@@ -70,7 +70,7 @@ func restoreRequest(env *cmdutil.Env, c *cli.Context, conn *client.Client) (rest
 	at, err := cmdutil.AtFromFlag(c.Context, c, conn)
 	req := restore.Request{
 		Agent: c.String(cmdutil.FlagAgent), Prefix: c.String(cmdutil.FlagPrefix), As: c.String(flagAs),
-		Selector: restore.Selector{Number: c.Uint64(cmdutil.FlagVersion), At: at}, HasNumber: c.IsSet(cmdutil.FlagVersion),
+		Number: c.Uint64(cmdutil.FlagVersion), At: at, HasNumber: c.IsSet(cmdutil.FlagVersion),
 		Force: c.Bool(cmdutil.FlagForce), Timeout: c.Duration(cmdutil.FlagTimeout),
 		Note: func(text string) { cmdutil.Notef(env.Stderr, "hawser: %s\n", cmdutil.Escape(text)) },
 	}

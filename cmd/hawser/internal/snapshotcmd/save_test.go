@@ -23,8 +23,10 @@ func TestSaveJob(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.hawser")
 	from := &fakeCluster{items: cmdtest.Items(cmdtest.Crew...), revision: 9}
-	job := saveJob{path: path}
-	job.Namespace = "default"
+	job := saveJob{
+		path:      path,
+		Namespace: "default",
+	}
 	for _, force := range []bool{false, true} {
 		job.force = force
 		saved, err := job.run(t.Context(), from)
@@ -67,8 +69,10 @@ func TestSaveJob_InterruptedLeavesNothing(t *testing.T) {
 		if err := os.WriteFile(path, old, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		job := saveJob{path: path, force: true}
-		job.Stall = 50 * time.Millisecond
+		job := saveJob{
+			path: path, force: true,
+			Stall: 50 * time.Millisecond,
+		}
 		_, err := job.run(t.Context(), from)
 		if err == nil {
 			t.Errorf("%s: no error", name)
