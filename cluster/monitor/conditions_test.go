@@ -24,7 +24,6 @@ import (
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil"
 )

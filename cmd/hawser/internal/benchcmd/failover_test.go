@@ -6,8 +6,6 @@ package benchcmd
 import (
 	"testing"
 	"time"
-
-	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 // Claim: the tracker finds the longest gap between consecutive acknowledgement times, in whichever
