@@ -45,12 +45,14 @@ RULES_OF_SQLITE = (
 def is_for_sqlite(test: Any, case: dict[str, Any]) -> bool:
     """Report whether a case must fail.
 
-    SqliteStore also joins namespaces with dots, so its batch refuses a dot.
+    SqliteStore also joins namespaces with dots, so its batch refuses a dot. Its batch also refuses
+    to search for a NUL, which InMemoryStore accepts.
     """
     has_dot = test.__name__ == "test_batch_rejects_invalid_namespace_labels" and case[
         "namespace"
     ] == ("foo.bar",)
-    return has_dot or test.__name__ in RULES_OF_SQLITE
+    has_nul = test.__name__ == "test_search_rejects_nul_namespace_prefix" and case["batched"]
+    return has_dot or has_nul or test.__name__ in RULES_OF_SQLITE
 
 
 def cases(suite: dict[str, Any]) -> Iterator[tuple[Any, dict[str, Any]]]:
@@ -157,8 +159,8 @@ def check_store_in_memory(hawser: Hawser) -> None:
 
 def check_store_for_sqlite(hawser: Hawser) -> None:
     counts = run(hawser, "langgraph-checkpoint-sqlite", "SqliteStore")
-    assert counts["passed"] == 54, counts
-    assert counts["are for SQLite"] == 9, counts
+    assert counts["passed"] == 55, counts
+    assert counts["are for SQLite"] == 10, counts
 
 
 def check_ttl(hawser: Hawser) -> None:

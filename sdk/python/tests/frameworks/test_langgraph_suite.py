@@ -14,11 +14,10 @@ import sys
 
 from upstream import source
 
-SELECTED = 658
+SELECTED = 738
 ALSO_FAIL_WITH_SQLITE = {
     "tests/test_large_cases.py::test_weather_subgraph",
     "tests/test_large_cases_async.py::test_weather_subgraph[asyncio]",
-    "tests/test_pregel_async.py::test_imp_exception[asyncio]",
 }
 RETRIES = 3  # a few tests depend on sleeps of milliseconds, and can fail on a busy machine
 
