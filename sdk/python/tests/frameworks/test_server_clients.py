@@ -353,7 +353,7 @@ REFUSED = {
         [{"assistant_id": "chat", "on_disconnect": "cancel"}]
     ),
     "supersteps": lambda sdk, _: sdk.threads.create(supersteps=[{"updates": []}]),
-    "extract": lambda sdk, _: sdk.threads.search(extract={"a": "values.tone"}),
+    "extract": lambda sdk, _: sdk.threads.search(extract={"a": "context.tone"}, ids=[]),
     "values": lambda sdk, _: sdk.threads.count(values={"tone": "dry"}),
     "context": lambda sdk, _: sdk.threads.search(select=["context"]),
     "delete_threads": lambda sdk, _: sdk.assistants.delete("chat", delete_threads=True),
@@ -376,6 +376,19 @@ REFUSED = {
 def test_a_refusal_names_its_option(sdk, thread, option):
     with pytest.raises(UnprocessableEntityError, match=option):
         REFUSED[option](sdk, thread)
+
+
+def test_a_search_extracts_parts_of_a_thread(sdk, thread):
+    last = sdk.runs.wait(thread, "chat", input=say("hi"))["messages"][-1]
+    present = {"last": "values.messages[-1]", "first": "values.messages[0].content"}
+    absent = ["values.messages[99]", "values.other", "values[0]", "values.messages[0].content[0]"]
+    paths = present | {path: path for path in absent}
+    assert sdk.threads.search(ids=[thread], select=["thread_id"], extract=paths) == [
+        {"thread_id": thread, "extracted": {"last": last, "first": "hi", **dict.fromkeys(absent)}}
+    ]
+    for malformed in ({"a": "values..b"}, {"a": 1}, dict.fromkeys("abcdefghijk", "values")):
+        with pytest.raises(UnprocessableEntityError, match="extract"):
+            sdk.threads.search(ids=[thread], extract=malformed)
 
 
 def literals(kind):

@@ -290,6 +290,7 @@ def test_no_response_has_the_state_of_an_unreadable_thread(server):
         ("POST", f"/threads/{thread}/runs/stream", run, 404),
         ("POST", "/threads", {"thread_id": thread, "if_exists": "do_nothing"}, 409),
         ("POST", "/threads/search", {"ids": [thread]}, 200),
+        ("POST", "/threads/search", {"ids": [thread], "extract": {"all": "values"}}, 200),
         ("PATCH", f"/threads/{thread}", {}, 200),
     ]
     for method, path, body, status in requests:

@@ -37,6 +37,7 @@ from .._storage.search import count_of, is_visible, matches, page_of
 from . import restored
 from .assistants import equivalent_ids
 from .backend import ApiCall, Backend
+from .extraction import extract, paths_in
 from .forks import inherit_from_origins
 from .state import OWN_TIMEOUT, own_idle, snapshot, snapshots, status_of
 
@@ -47,6 +48,7 @@ SEARCH: Fields = {
     **COUNT,
     **SORTED,
     "ids": [str],
+    "extract": dict,
     "sort_by": {"thread_id", "status", "created_at", "updated_at", "state_updated_at"},
 }
 SHOWN = (
@@ -68,7 +70,7 @@ async def _shows_state(call: ApiCall, thread: StoredThread, *, is_readable: bool
 
     That needs the right to read the thread, which ``is_readable`` confirms.
     """
-    is_selected = not {"values", "interrupts"}.isdisjoint(_selection(call))
+    is_selected = not {"values", "interrupts"}.isdisjoint(_needed_fields(call))
     is_graph_removed = has_graph(thread) and thread["graph_id"] not in call.backend.project.graphs
     if not is_selected or is_graph_removed:
         return False
@@ -77,6 +79,11 @@ async def _shows_state(call: ApiCall, thread: StoredThread, *, is_readable: bool
 
 def _selection(call: ApiCall) -> Sequence[str]:
     return selection(call.options, (*SHOWN, *ON_REQUEST)) if call.options.get("select") else SHOWN
+
+
+def _needed_fields(call: ApiCall) -> set[str]:
+    """Return the fields of a thread that a response shows, or from which it extracts."""
+    return {*_selection(call), *(path.field for path in paths_in(call.options).values())}
 
 
 async def _view(call: ApiCall, thread: StoredThread, *, is_readable: bool = False) -> Json:
@@ -91,7 +98,6 @@ async def _view_with(
     call: ApiCall, thread: StoredThread, state: StateSnapshot | Exception | None
 ) -> Json:
     """Return a thread with the state that was read for it."""
-    names = _selection(call)
     shown = {"state_updated_at": thread["updated_at"], **thread, "values": None, "interrupts": {}}
     if isinstance(state, HawserError):
         raise state
@@ -106,9 +112,12 @@ async def _view_with(
             _, reconciled = await call.records.find_thread(thread["thread_id"])
             if reconciled:
                 shown["status"] = reconciled["status"]
-    if "config" in names and not await call.caller.may_read(thread):
+    if "config" in _needed_fields(call) and not await call.caller.may_read(thread):
         shown["config"] = {}
-    return pick(shown, names)
+    view = pick(shown, _selection(call))
+    if paths := paths_in(call.options):
+        view["extracted"] = extract(shown, paths)
+    return view
 
 
 def checked_ids(texts: list[str], name: str) -> list[str]:
@@ -273,6 +282,7 @@ async def _scan(call: ApiCall, options: Json) -> Iterator[StoredThread]:
 
 async def search(call: ApiCall) -> ListResponse:
     """Return a page of threads."""
+    paths_in(call.options)  # a malformed path fails even if no thread matches
     options = {"metadata": {}, **call.options}
     page = await page_of(await _scan(call, options), options)
     with_state = [thread for thread in page if await _shows_state(call, thread)]
