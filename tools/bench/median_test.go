@@ -17,7 +17,7 @@ func TestReport_ShowsMedian(t *testing.T) {
 		for _, n := range figures {
 			r.Results = append(r.Results, result{System: "etcd", Work: "leader-killed", GapMs: n})
 			r.Results = append(r.Results, result{
-				System: "etcd", Work: "save-1", PerSecond: n, Times: loadgen.Times{P50: 2 * n, P99: 3 * n},
+				System: "etcd", Work: "save-1", PerSecond: n, P50: 2 * n, P99: 3 * n,
 				NodesCPU: 4 * n, ClientCPU: 5 * n, Written: 6000 * n,
 			})
 		}
