@@ -6,8 +6,6 @@ package main
 import (
 	"strings"
 	"testing"
-
-	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 // Claim: the report shows the true median of an odd and of an even number of rounds.
