@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Durable runs in processes that gevent or nest_asyncio has patched."""
+"""Durable runs in processes that gevent or nest_asyncio2 has patched."""
 
 import contextlib
 import pathlib
@@ -99,7 +99,7 @@ def test_a_worker_executes_runs_under_gevent(shop):
 
 
 NESTED = """
-import asyncio, nest_asyncio
+import asyncio, nest_asyncio2
 {before}
 from hawserdb import durable
 
@@ -123,8 +123,8 @@ print({call})
 
 @pytest.mark.parametrize("call", ["total.run('a', ttl=600)", "asyncio.run(cell())"])
 @pytest.mark.parametrize("moment", ["before", "after"])
-def test_a_run_is_replayed_under_nest_asyncio(db, tmp_path, moment, call):
-    parts = {"before": "", "after": "", moment: "nest_asyncio.apply()", "call": call}
+def test_a_run_is_replayed_under_nest_asyncio2(db, tmp_path, moment, call):
+    parts = {"before": "", "after": "", moment: "nest_asyncio2.apply()", "call": call}
     (tmp_path / "notebook.py").write_text(NESTED.format(**parts))
     with python("notebook.py", folder=tmp_path) as process:
         try:
