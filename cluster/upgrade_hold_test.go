@@ -44,7 +44,7 @@ func TestNode_HoldsAnUpgrade(t *testing.T) {
 	}
 	releases := map[string]string{
 		"0.1.0": "bc06c10a", "0.2.0": "8fa9f673", "0.3.0": "3e359e39", "0.4.0": "0c0f2053", "0.5.0": "aa4609b9", "0.6.0": "0f5879d2",
-		"0.7.0": "0a433c7d", "0.8.0": "4852edbd",
+		"0.7.0": "0a433c7d", "0.8.0": "4852edbd", "0.9.0": "f45d2738",
 	}
 	for release, commit := range releases {
 		t.Run(release+" by command", func(t *testing.T) {

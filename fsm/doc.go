@@ -27,12 +27,12 @@
 // level above the machine's, stops the replica with halt.Level; it is never skipped.
 //
 // A released level never changes. A new feature is gated by the newest level, which is unreleased:
-//   - A new command is a type with its methods (see [Command]) and a line with [table.Level10] in
+//   - A new command is a type with its methods (see [Command]) and a line with [table.Level11] in
 //     commandTypes.
 //   - A new field of an older command uses the [fieldLeveler] interface.
 //   - A new rule, or a new field of a stored record, applies only if tx.State.Level >=
-//     [table.Level10].
-//   - The leader checks [Info].Level >= [table.Level10] before it proposes any of these, and
+//     [table.Level11].
+//   - The leader checks [Info].Level >= [table.Level11] before it proposes any of these, and
 //     otherwise works without the feature.
 //
 // Data in the format of an unreleased development build is also rejected with halt.Level.

@@ -10,7 +10,7 @@ import (
 
 // MaxLevel is the feature level of this binary. The binary supports every command, field and rule
 // introduced at or below it.
-const MaxLevel = table.Level10
+const MaxLevel = table.Level11
 
 // fieldLeveler is implemented by commands with fields that are newer than the command itself. Those
 // fields come at the end of the body and are encoded only if one of them is set (see

@@ -122,6 +122,7 @@ var releasedLevels = map[string]uint32{
 	"0f5879d2": table.Level7,
 	"0a433c7d": table.Level8,
 	"4852edbd": table.Level9,
+	"f45d2738": table.Level10,
 }
 
 // releasedCommands returns the commands and fields that the releases up to a feature level have

@@ -13,8 +13,8 @@ import (
 	"slices"
 )
 
-// releasedCommit is the commit of the newest release, 0.8.0, from which clusters are upgraded.
-const releasedCommit = "4852edbd"
+// releasedCommit is the commit of the newest release, 0.9.0, from which clusters are upgraded.
+const releasedCommit = "f45d2738"
 
 // upgrades reports whether the run needs a released executable and -previous did not name one.
 func (o *options) upgrades() bool {

@@ -79,6 +79,7 @@ func TestUpgrade_ReleaseIfNew(t *testing.T) {
 		{"0f5879d2", "n1", 7, 7},
 		{"0a433c7d", "n1", 8, 8},
 		{"4852edbd", "n1", 9, 9},
+		{"f45d2738", "n1", 10, 10},
 	} {
 		state, _, err := datadir.Inspect(compat.Data(t, test.founder), test.name)
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 
 // releaseVersion is the version of the program and of all packages. After a change, run
 // `make generate NAME=version`, which copies it to the manifests.
-const releaseVersion = "0.9.0"
+const releaseVersion = "0.10.0"
 
 // The Makefile and the packaging scripts set these with -X, for builds without version control
 // information.

@@ -3,7 +3,7 @@ module github.com/hawserdb/hawser/examples/assistant
 go 1.27.0
 
 require (
-	github.com/hawserdb/hawser v0.9.0
+	github.com/hawserdb/hawser v0.10.0
 	github.com/modelcontextprotocol/go-sdk v1.9.1
 	github.com/openai/openai-go/v3 v3.111.0
 	golang.org/x/sync v0.25.0

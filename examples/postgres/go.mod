@@ -3,7 +3,7 @@ module github.com/hawserdb/hawser/examples/postgres
 go 1.27.0
 
 require (
-	github.com/hawserdb/hawser v0.9.0
+	github.com/hawserdb/hawser v0.10.0
 	github.com/jackc/pgx/v5 v5.14.1
 )
 

@@ -108,6 +108,8 @@ const (
 	Level8 uint32 = 8
 	// Level9 is the level of release 0.8.0.
 	Level9 uint32 = 9
-	// Level10 is the level of everything added since 0.8.0.
+	// Level10 is the level of release 0.9.0.
 	Level10 uint32 = 10
+	// Level11 is the level of everything added since 0.9.0.
+	Level11 uint32 = 11
 )

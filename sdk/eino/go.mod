@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/cloudwego/eino v0.9.24
-	github.com/hawserdb/hawser v0.9.0
+	github.com/hawserdb/hawser v0.10.0
 )
 
 require (

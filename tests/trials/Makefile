@@ -9,8 +9,8 @@ $(error run make in the repository's root, whose Makefile includes this file)
 endif
 
 BENCH ?= .
-# The commit of the release from which `make operator` upgrades: 0.8.0, the last one with a lower feature level.
-RELEASED ?= 4852edbd
+# The commit of the release from which `make operator` upgrades: 0.9.0, the last one with a lower feature level.
+RELEASED ?= f45d2738
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) $(if $(SEED),-seed $(SEED)) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))

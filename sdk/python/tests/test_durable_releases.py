@@ -45,6 +45,7 @@ RELEASES = {
     "0.6.0": Release("0f5879d2", 4, "v4::order", "a different run 'a' already exists"),
     "0.7.0": Release("0a433c7d", 4, "v4::order", "a different run 'a' already exists"),
     "0.8.0": Release("4852edbd", 4, "v4::order", "a different run 'a' already exists"),
+    "0.9.0": Release("f45d2738", 4, "v4::order", "a different run 'a' already exists"),
 }
 JOBS = """
 import asyncio

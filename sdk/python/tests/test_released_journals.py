@@ -19,9 +19,9 @@ from outside import python
 from released import RECORDINGS
 
 # The gate has time for only one release.
-OLDER = ("3e359e39", "0c0f2053", "aa4609b9", "0f5879d2", "0a433c7d")
+OLDER = ("3e359e39", "0c0f2053", "aa4609b9", "0f5879d2", "0a433c7d", "4852edbd")
 COMMITS = sorted(
-    {*OLDER, "4852edbd", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
+    {*OLDER, "f45d2738", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
 )
 BASIC = 131  # the first runs of a recording, which use each feature alone
 

@@ -12,7 +12,7 @@ source scripts/lib/release.sh
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 # Both versions run on the checkout's simulated network.
-release=$(tree_of "$temporary" "${BASELINE:-4852edbd}" tests/fleet/guards internal/testutil/simnet)
+release=$(tree_of "$temporary" "${BASELINE:-f45d2738}" tests/fleet/guards internal/testutil/simnet)
 
 "${GO:-go}" test -C "$release" -run TestDelays -count=1 -timeout 30m ./tests/fleet/guards -args -guards.record="$temporary/delays.json" "$@"
 "${GO:-go}" test -v -count=1 -timeout 30m ./tests/fleet/guards -args -guards.baseline="$temporary/delays.json" "$@"

@@ -52,7 +52,7 @@ from .version import AgentInfo, Change, Diff, Version
 from .votes import Committed, TxnInfo, TxnParticipant, TxnRequest
 from .watch import Event, Watch
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 __all__ = [
     "Aborted",
