@@ -165,6 +165,11 @@ var (
 		&claim.SetHealth{Term: 300, Changes: []claim.HealthChange{{Agent: sampleSave.Agent, Token: 1 << 40, State: hawser.HealthUnhealthy, Reason: "r"}, {Agent: sampleRef.Agent, Token: 1}}},
 		&Note{Agent: sampleSave.Agent, Kind: hawser.EventRuntimeStateBad, Number: 300, Instance: "i", Reason: "r", Generation: 301},
 		&twophase.BeginTxn{ID: sampleTxnID, Participants: []twophase.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("p")}}, Deadline: 1e18, Once: true},
+		&twophase.BeginTxn{ID: sampleTxnID, Participants: []twophase.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("p")}}, Deadline: 1e18, Deduplicate: true},
+		&twophase.BeginTxn{
+			ID: sampleTxnID, Participants: []twophase.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("p")}}, Deadline: 1e18,
+			Step: &twophase.StepCall{Agent: sampleRef.Agent, Fence: 1<<32 | 3, After: 300, Scope: table.StepScope{7}, Occurrence: 2},
+		},
 		&twophase.VoteTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Yes: true, Attempt: 300},
 		&twophase.DecideTxn{ID: sampleTxnID, Commit: true, Attempt: 300},
 		&twophase.AcknowledgeTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Attempt: 300},

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/step"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
@@ -81,6 +82,7 @@ func (c Cuts) cutAgents(m *MakeCut) (agents []*table.Agent, refusal, err error) 
 		}
 	}
 	var missing []string
+	var commits uint64
 	for _, name := range names {
 		a, err := c.Agent(hawser.AgentID{Namespace: m.Name.Namespace, Name: name})
 		if err != nil {
@@ -90,6 +92,7 @@ func (c Cuts) cutAgents(m *MakeCut) (agents []*table.Agent, refusal, err error) 
 			missing = append(missing, fmt.Sprintf("%q", name))
 		}
 		agents = append(agents, a)
+		commits += a.Steps.Count
 	}
 	switch {
 	case len(missing) > 0:
@@ -98,6 +101,9 @@ func (c Cuts) cutAgents(m *MakeCut) (agents []*table.Agent, refusal, err error) 
 		return nil, hawser.Errorf(hawser.CodeNotFound, "cut", m.Name.String(), "no agent under the prefix %q has a version", m.Prefix), nil
 	case len(agents) > maxCutAgents:
 		return nil, hawser.Errorf(hawser.CodeTooLarge, "cut", m.Name.String(), "more than %d agents under the prefix %q have a version", maxCutAgents, m.Prefix), nil
+	case commits > step.MaxEntries:
+		return nil, hawser.Errorf(hawser.CodeTooLarge, "cut", m.Name.String(),
+			"the running steps of the agents have more than %d transactions; retry once those steps are saved", step.MaxEntries), nil
 	}
 	return agents, nil, nil
 }
@@ -172,6 +178,9 @@ func (c Cuts) makeCut(k *cutRecord, agents []*table.Agent) (table.Result, error)
 	for i, a := range agents {
 		k.agents = append(k.agents, cutAgent{a.ID.Name, a.Live})
 		c.holdVersion(a.ID, heads[i], 1)
+		if err := c.Steps.CopyToCut(a, k.revision); err != nil {
+			return table.Result{}, err
+		}
 	}
 	c.Put(cutKey(k.name), table.Encode(nil, k))
 	if err := c.countCut(k.name.Namespace, 1); err != nil {
@@ -232,6 +241,9 @@ func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 			return table.Result{}, err
 		}
 		if err := c.Inboxes.Release(a.ID, k.revision); err != nil {
+			return table.Result{}, err
+		}
+		if err := c.Steps.ReleaseCut(a.ID, k.revision); err != nil {
 			return table.Result{}, err
 		}
 		floor, err := c.Reclaimable(a)

@@ -224,6 +224,9 @@ func (q *RollbackCut) execute(c Cuts, k *cutRecord, p *cutPlan) (table.Result, e
 		if err != nil {
 			return table.Result{}, err
 		}
+		if err := c.Steps.ReturnToCut(s.a, k.revision); err != nil {
+			return table.Result{}, err
+		}
 		back.made[i], report.Agents[i].Made, report.Agents[i].Epoch = number, number, s.a.Epoch
 	}
 	c.restoreInboxes(p)

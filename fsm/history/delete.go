@@ -197,6 +197,9 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 	if err := c.Journals.Leave(a); err != nil {
 		return table.Result{}, err
 	}
+	if err := c.Steps.Forget(a); err != nil {
+		return table.Result{}, err
+	}
 	if err := metric.Forget(c.Tx, a.ID); err != nil {
 		return table.Result{}, err
 	}

@@ -10,6 +10,9 @@ import (
 // FieldLevel returns the lowest feature level that supports the agent's name and all fields that
 // are set in the save.
 func (s *Save) FieldLevel() uint32 {
+	if s.Keep != nil {
+		return table.Level11
+	}
 	if len(s.IfMissing) > 0 {
 		return table.Level8
 	}

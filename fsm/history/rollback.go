@@ -89,10 +89,13 @@ func (r *Rollback) Apply(tx *table.Tx) (table.Result, error) {
 	return res, c.RecordRollback(a, res.Number, r.Number)
 }
 
-// RecordRollback notifies the effect journal and the transaction log that the agent's version made is
-// a copy of its version to.
+// RecordRollback notifies the effect journal, the running step and the transaction log that the agent's
+// version made is a copy of its version to.
 func (c Histories) RecordRollback(a *table.Agent, made, to uint64) error {
 	if err := c.Journals.Rewind(a, made, to); err != nil {
+		return err
+	}
+	if err := c.Steps.ForgetUndone(a, to); err != nil {
 		return err
 	}
 	return txnlog.RecordRollback(c.Tx, a.ID, made, to)

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/step"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/tag"
@@ -82,6 +83,9 @@ type Save struct {
 	// Shrinks lets the save use the reserves of a full disk or namespace. The state must be smaller than
 	// the head's. It needs [table.Level7].
 	Shrinks bool
+	// Keep is set unless the save ends the agent's step. It matters only with a fence, is ignored in a
+	// vote and in [SaveAll], and needs [table.Level11].
+	Keep *KeepCommits
 }
 
 // Base names the version that a delta starts from.
@@ -206,13 +210,17 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 		return c.RefuseOr(refusal, err)
 	}
 	res, err = s.store(c, a, content)
-	if err == nil && res.Err == nil && s.Restored != nil {
+	if err != nil || res.Err != nil {
+		return res, err
+	}
+	err = s.forgetCommits(c, a)
+	if err == nil && s.Restored != nil {
 		err = s.Restored.record(c, a)
 	}
-	if err == nil && res.Err == nil && effects != nil {
+	if err == nil && effects != nil {
 		err = effects.Saved(s.Effects, res.Number)
 	}
-	if err == nil && res.Err == nil && !s.EndLease.IsZero() {
+	if err == nil && !s.EndLease.IsZero() {
 		var ended table.Result
 		ended, err = (&claim.EndLease{Lease: s.EndLease}).Apply(tx)
 		res.More = ended.More
@@ -285,6 +293,8 @@ func (s *Save) Check() error {
 	switch {
 	case !s.hasValidMissing():
 		return table.Invalid("save", "invalid list of agents that must be missing")
+	case s.Keep != nil && len(s.Keep.Except) > step.MaxScopes:
+		return table.Invalid("save", "too many scopes to forget")
 	case s.Tags != nil && !s.Tags.IsValid():
 		return table.Invalid("save", "invalid tags")
 	case s.IfUnowned && (s.Fence != 0 || s.Force):

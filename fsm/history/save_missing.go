@@ -13,10 +13,11 @@ import (
 // MaxMissing limits [Save].IfMissing. It is frozen at [table.Level8].
 const MaxMissing = 64
 
-// conditionFields codes Expect and IfMissing. Without IfMissing, the bytes are those of an optional number.
+// conditionFields codes Expect, IfMissing and Keep. With only Expect, the bytes are those of an optional number.
 func (s *Save) conditionFields(f *table.Fields) {
 	hasExpect, hasMissing := s.Expect != nil, len(s.IfMissing) > 0
-	table.Flags(f, &hasExpect, &hasMissing)
+	hasKeep := s.Keep != nil
+	table.Flags(f, &hasExpect, &hasMissing, &hasKeep)
 	if hasExpect {
 		if f.Decoding() {
 			s.Expect = new(uint64)
@@ -28,6 +29,12 @@ func (s *Save) conditionFields(f *table.Fields) {
 			f.String(&s.IfMissing[i])
 		}
 		f.Check(len(s.IfMissing) > 0)
+	}
+	if hasKeep {
+		if f.Decoding() {
+			s.Keep = new(KeepCommits)
+		}
+		s.Keep.Fields(f)
 	}
 }
 

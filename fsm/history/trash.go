@@ -126,6 +126,9 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 		a.SparedUpTo, a.SparedUntil = g.agents[len(g.agents)-1].Live, c.State.Time+int64(spareTime)
 	}
 	isBack := a.Live == 0
+	if err := c.reviveStep(g, a); err != nil {
+		return table.Result{}, err
+	}
 	if err := c.prependAll(g, a); err != nil {
 		return table.Result{}, err
 	}
@@ -172,6 +175,25 @@ func (c Histories) copyJournals(g *trashRecord, a *table.Agent, sources []effect
 		g.agents[i].Journal = 0
 	}
 	return err
+}
+
+// reviveStep returns the commits of the newest deleted agent to a, unless a new agent has the name. It
+// releases the commits of the other deleted agents.
+func (c Histories) reviveStep(g *trashRecord, a *table.Agent) error {
+	ended := g.agents
+	if a.Live == 0 {
+		newest := len(ended) - 1
+		if err := c.Steps.Revive(a, ended[newest].Steps); err != nil {
+			return err
+		}
+		ended = ended[:newest]
+	}
+	for i := range ended {
+		if err := c.Steps.Release(a.ID, ended[i].Steps); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // prependAll adds the deleted agents in g to the start of the history of agent a.
@@ -267,7 +289,7 @@ func (b *EmptyTrash) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 // moveToTrash adds an agent that is about to be deleted to the trash. The trash record takes over its
-// journal.
+// journal and the transactions of its step.
 func (c Histories) moveToTrash(a *table.Agent) error {
 	limit := maxTrashedPerName
 	if c.State.Level >= table.Level7 {
@@ -289,6 +311,7 @@ func (c Histories) moveToTrash(a *table.Agent) error {
 	g.agents, g.isSafe = append(g.agents, was), c.State.Level >= table.Level3
 	c.Put(trashKey(a.ID), table.Encode(nil, g))
 	a.Journal = 0
+	a.Steps = table.Steps{}
 	return tag.AddDeleted(c.Tx, a.ID, &was)
 }
 
@@ -306,6 +329,9 @@ func (c Histories) dropFromTrash(id hawser.AgentID, g *trashRecord, n int) error
 	c.MarkGarbage(id, true)
 	for i := range gone {
 		if err := c.releaseJournal(&gone[i]); err != nil {
+			return err
+		}
+		if err := c.Steps.Release(id, gone[i].Steps); err != nil {
 			return err
 		}
 	}

@@ -82,6 +82,8 @@ type AgentRecord struct {
 	Inherited uint64
 	// FirstEpoch is the epoch of the first claim that this cluster has granted from [Level8] on, or 0.
 	FirstEpoch uint64
+	// Steps is stored from [Level11] on.
+	Steps Steps
 }
 
 // HasPast reports whether the agent has ever used a version number.
@@ -106,7 +108,11 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Int(&a.Created, &a.Deleted)
 	f.Uint(&a.Epoch, &a.Queued, &a.Turn, &a.Open, &a.Journal)
 	f.Bool(&a.Fenced)
-	Flags(f, &a.Busy, &a.Streaming, &a.Voting)
+	hasSteps := a.Steps != Steps{}
+	Flags(f, &a.Busy, &a.Streaming, &a.Voting, &hasSteps)
+	if hasSteps {
+		a.Steps.Fields(f)
+	}
 	isSpared := a.SparedUpTo != 0
 	hasInherited := a.Inherited != 0
 	wasClaimed := a.FirstEpoch != 0

@@ -64,6 +64,7 @@ import (
 //	C ns 0 name              cut
 //	G ns 0 name              trash: deleted agents with this name that can be undeleted
 //	E segment position       content of a removed version, to be erased
+//	I                        transactions of steps; see package step
 //	K ns 0 name              the cuts that contain an agent, and what they keep of its inbox
 //	K ns 0 name 0 revision number
 //	                         message that was pending at the cut with this revision
@@ -119,6 +120,7 @@ const (
 	PrefixCut       = 'C'
 	PrefixErasure   = 'E'
 	PrefixTrash     = 'G'
+	PrefixStep      = 'I'
 	PrefixKept      = 'K'
 	PrefixTag       = 'L'
 	PrefixMetric    = 'M'

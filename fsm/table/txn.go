@@ -53,6 +53,8 @@ type TxnRecord struct {
 	// ReviewAt is the time at which a sweep checks whether the undecided transaction can still get its
 	// votes, or 0. It precedes the deadline, and is stored from [Level10] on.
 	ReviewAt int64
+	// Step is the step that has begun the undecided transaction, or zero. It is stored from [Level11] on.
+	Step TxnStep
 }
 
 // TxnUndo holds the data that matters once a rollback has undone a commit.
@@ -103,13 +105,18 @@ func (t *TxnRecord) Fields(f *Fields) {
 	f.Format()
 	f.String(&t.ID.Namespace, &t.ID.ID)
 	hasReview := t.ReviewAt != 0
-	Flags(f, &t.Manual, &hasReview)
+	hasStep := !t.Step.IsZero()
+	Flags(f, &t.Manual, &hasReview, &hasStep)
 	f.Byte((*byte)(&t.State))
 	f.Raw(t.Digest[:])
 	f.Int63(&t.Begun, &t.Deadline, &t.Decided)
 	if hasReview {
 		f.Int63(&t.ReviewAt)
 		f.Check(t.ReviewAt != 0 && t.ReviewAt < t.Deadline && !t.State.Decided())
+	}
+	if hasStep {
+		t.Step.Fields(f)
+		f.Check(!t.State.Decided())
 	}
 	f.Uint(&t.BegunRev, &t.DecidedRev)
 	f.String(&t.Reason)

@@ -29,6 +29,12 @@ type BeginTxn struct {
 	// Once lets the ID commit at most once, whatever the deadlines of its requests. It needs
 	// [table.Level7].
 	Once bool
+	// Deduplicate answers the request with the ID's newest commit, while the log has it and no rollback
+	// has undone it. Unlike Once, it protects no entry of the log. It needs [table.Level11].
+	Deduplicate bool
+	// Step, if not nil, lets the transaction commit once in all repeats of a step. It excludes Once and
+	// Deduplicate, and needs [table.Level11].
+	Step *StepCall
 }
 
 // TxnTask names a participant and the payload that the transaction sends to it.
@@ -41,7 +47,14 @@ type TxnTask struct {
 // entry malformed.
 func (b *BeginTxn) Fields(f *table.Fields) {
 	f.Txn(&b.ID)
-	table.Flags(f, &b.Manual, &b.Once)
+	hasStep := b.Step != nil
+	table.Flags(f, &b.Manual, &b.Once, &b.Deduplicate, &hasStep)
+	if hasStep {
+		if f.Decoding() {
+			b.Step = new(StepCall)
+		}
+		b.Step.Fields(f)
+	}
 	f.Int(&b.Deadline)
 	f.Uint(&b.Generation)
 	for i := range table.Items(f, 3, &b.Participants) {
@@ -51,7 +64,12 @@ func (b *BeginTxn) Fields(f *table.Fields) {
 }
 
 // FieldLevel returns the feature level of the newest field that is set.
-func (b *BeginTxn) FieldLevel() uint32 { return level7If(b.Once) }
+func (b *BeginTxn) FieldLevel() uint32 {
+	if b.Deduplicate || b.Step != nil {
+		return table.Level11
+	}
+	return level7If(b.Once)
+}
 
 // Traits implements fsm.Treated.
 func (b *BeginTxn) Traits() table.Traits {
@@ -65,6 +83,12 @@ func (b *BeginTxn) Traits() table.Traits {
 func (b *BeginTxn) check() error {
 	if !validTxn(b.ID) {
 		return table.Invalid(opBegin, "invalid transaction id")
+	}
+	if s := b.Step; s != nil {
+		_, epoch := hawser.SplitToken(s.Fence)
+		if !table.ValidAgent(s.Agent) || epoch == 0 || b.isKeyedByID() {
+			return hawser.Errorf(hawser.CodeInvalid, opBegin, b.ID.String(), "invalid step")
+		}
 	}
 	size := 0
 	for _, p := range b.Participants {
@@ -84,8 +108,8 @@ func (b *BeginTxn) digest() hawser.Hash {
 	return sha256.Sum256(table.Encode(nil, &BeginTxn{ID: b.ID, Participants: b.Participants, Manual: b.Manual, Deadline: b.Deadline}))
 }
 
-// Apply begins a transaction. It checks, in this order: fields, generation, retry, deadline, that
-// the participants exist, and limits.
+// Apply begins a transaction. It checks, in this order: fields, generation, retry, step, deadline,
+// that the participants exist, and limits.
 func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if err := b.check(); err != nil {
@@ -95,7 +119,7 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(table.OtherGeneration(opBegin, b.ID.String(), g, c.State.Generation))
 	}
 	live, err := c.Txn(b.ID)
-	if err == nil && live != nil && (b.Once || live.Digest == b.digest()) {
+	if err == nil && live != nil && (b.isKeyedByID() || live.Digest == b.digest()) {
 		_, err = c.Step(live, txn.Expire{})
 	}
 	if err != nil {
@@ -112,12 +136,23 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if res, isAnswered, err := b.answerRepeat(c, &rec, used); isAnswered || err != nil {
 		return res, err
 	}
+	if b.Step != nil {
+		rec.Step = b.origin()
+		if res, isAnswered, err := b.answerStep(c, rec.Step); isAnswered || err != nil {
+			return res, err
+		}
+	}
 	begun, refusal := b.begin(c.State.Time)
 	if refusal != nil {
 		return c.Refuse(refusal)
 	}
 	if refusal, err = c.admit(b); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
+	}
+	if b.Step != nil {
+		if err := c.abortEarlier(rec.Step); err != nil {
+			return table.Result{}, err
+		}
 	}
 	rec.Txn = begun
 	if used.isPermitted {
@@ -195,6 +230,9 @@ func (c Txns) begun(b *BeginTxn, rec table.TxnRecord) (table.Result, error) {
 		c.Emit(hawser.Event{Kind: hawser.EventTxnBegun, Name: p.Agent, Txn: b.ID.ID})
 	}
 	c.PutListed(dueKey(t.Deadline, t.ID), []byte{table.StoredFormat})
+	if err := c.addToStep(t); err != nil {
+		return table.Result{}, err
+	}
 	return c.txnResult(t), c.addToCounters(b.ID.Namespace, 1, 0)
 }
 

@@ -132,7 +132,7 @@ func (s *SweepTxns) Fields(f *table.Fields) {
 }
 
 // knownTxn returns an existing transaction, or a refusal. It first aborts an undecided transaction
-// that is past its deadline.
+// that is past its deadline, or that its step has abandoned.
 func (c Txns) knownTxn(op string, id hawser.TxnID, generation, attempt uint64) (t *table.Txn, refusal, err error) {
 	if !validTxn(id) {
 		return nil, table.Invalid(op, "invalid transaction id"), nil
@@ -149,8 +149,9 @@ func (c Txns) knownTxn(op string, id hawser.TxnID, generation, attempt uint64) (
 	}
 	if !t.State.Decided() && c.State.Time >= t.Deadline {
 		_, err = c.Step(t, txn.Expire{})
+		return t, nil, err
 	}
-	return t, nil, err
+	return t, nil, c.abortIfAbandoned(t)
 }
 
 // Apply decides the transaction. It checks, in this order: fields, generation, that the transaction

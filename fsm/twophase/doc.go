@@ -17,6 +17,13 @@
 // acknowledged. From [table.Level7] on, each decision is also written to the log of package txnlog,
 // which answers lookups and repeated requests afterwards.
 //
+// # Steps
+//
+// From [table.Level11] on, a request can name the step that makes it; see [StepCall]. Package step keeps
+// the transaction with that step's agent. A repeat of the request has another ID, and gets the first
+// commit, or replaces an attempt that is still undecided. Each step thereby has at most one commit or
+// undecided attempt with one identity.
+//
 // # Stalled queues
 //
 // From [table.Level10] on, the machine votes no for a participant that has not voted, if:

@@ -16,10 +16,17 @@ import (
 
 // content returns a hash of the request without its deadline and without the order of its participants.
 func (b *BeginTxn) content() hawser.Hash {
+	return sha256.Sum256(table.Encode(nil, &BeginTxn{ID: b.ID, Participants: b.sortedParticipants(), Manual: b.Manual}))
+}
+
+func (b *BeginTxn) sortedParticipants() []TxnTask {
 	sorted := slices.Clone(b.Participants)
 	slices.SortStableFunc(sorted, func(x, y TxnTask) int { return strings.Compare(x.Agent.Name, y.Agent.Name) })
-	return sha256.Sum256(table.Encode(nil, &BeginTxn{ID: b.ID, Participants: sorted, Manual: b.Manual}))
+	return sorted
 }
+
+// isKeyedByID reports whether requests with the ID and other deadlines are repeats of this request.
+func (b *BeginTxn) isKeyedByID() bool { return b.Once || b.Deduplicate }
 
 // newRecord returns the parts of a record that identify the request. commit is the ID's newest commit,
 // or nil.
@@ -45,13 +52,20 @@ func (b *BeginTxn) newRecord(level uint32, commit *table.TxnRecord) table.TxnRec
 //	a commit, if it or the request has Once   that commit, or a mismatch for other content
 //	the same request, with its deadline       that transaction
 //	an abort that the request waited for      that abort
-//	a recent abort, if the request has Once   the ID is still in use
+//	a commit in effect, with Deduplicate      that commit, or a mismatch for other content
+//	an undone commit, with Deduplicate        the ID is still in use, if that commit is recent
+//	a recent abort, with Once or Deduplicate  the ID is still in use
 //	none that occupies the ID                 none: the request begins a transaction
-//	undecided, equal content, both have Once  that transaction
+//	undecided, with equal content             that transaction, if both have Once, or with Deduplicate
 //	any other                                 a mismatch
 func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res table.Result, isAnswered bool, err error) {
 	isEqual := func(t *table.TxnRecord) bool {
-		return b.Once && t.Repeat.Once && t.Repeat.Content == asked.Repeat.Content
+		mayJoin := b.Deduplicate || (b.Once && t.Repeat.Once)
+		return mayJoin && t.Repeat.Content == asked.Repeat.Content
+	}
+	isCommitted, isHeldByUndone, err := b.checkCommit(c, used)
+	if err != nil {
+		return res, true, err
 	}
 	switch same, live := used.withDigest(asked.Digest), used.live; {
 	case used.commit != nil && !used.isPermitted && (b.Once || used.commit.Repeat.Once):
@@ -60,7 +74,13 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 		res, err = c.repeated(same)
 	case used.abort != nil && isEqual(used.abort) && b.Deadline == used.abort.Repeat.Joined:
 		res, err = c.repeated(used.abort)
-	case b.Once && used.isHeldByAbort(b.Deadline):
+	case isCommitted && isEqual(used.commit):
+		res, err = c.repeated(used.commit)
+	case isCommitted:
+		res, err = b.refuseDifferent(c, used.commit)
+	case isHeldByUndone:
+		res, err = c.Refuse(b.inUse("an undone commit", used.commit))
+	case b.isKeyedByID() && used.isHeldByAbort(b.Deadline):
 		res, err = c.Refuse(b.inUse("an aborted attempt", used.abort))
 	case live == nil:
 		return res, false, nil
@@ -70,6 +90,21 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 		res, err = c.Refuse(b.mismatch("a transaction with this id has different participants, payloads or deadline"))
 	}
 	return res, true, err
+}
+
+// checkCommit reports for a request with Deduplicate whether the ID has a commit that is in effect, or an
+// undone commit that keeps the request from beginning, as in [uses.isHeldByAbort].
+func (b *BeginTxn) checkCommit(c Txns, used uses) (isCommitted, isHeldByUndone bool, err error) {
+	if !b.Deduplicate || used.commit == nil {
+		return false, false, nil
+	}
+	info, err := c.describe(used.commit)
+	if err != nil {
+		return false, false, err
+	}
+	hasRecord := used.live != nil && used.live.State == hawser.TxnCommitted
+	isRecent := hasRecord || b.Deadline <= used.commit.Repeat.Joined
+	return !info.Undone, info.Undone && isRecent, nil
 }
 
 // isHeldByAbort reports whether an abort keeps a request with the given deadline from beginning. That

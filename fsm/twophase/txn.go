@@ -92,9 +92,12 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 	return nil
 }
 
-// recordDecision adds a new decision to the log, and to the lists of the participants that must
-// acknowledge it.
+// recordDecision adds a new decision to its step, to the log, and to the lists of the participants that
+// must acknowledge it.
 func (c Txns) recordDecision(t *table.Txn) error {
+	if err := c.reportToStep(t); err != nil {
+		return err
+	}
 	for i := range t.Participants {
 		if p := &t.Participants[i]; !p.Acknowledged {
 			if err := c.openDecision(p.Agent, t, 1); err != nil {

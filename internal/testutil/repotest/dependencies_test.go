@@ -52,6 +52,7 @@ var arrows = []struct {
 	{name: "fsm/twophase", forbidden: above("fsm/twophase")},
 	{name: "fsm/history", forbidden: above("fsm/history")},
 	{name: "fsm/txnlog", forbidden: above("fsm/txnlog")},
+	{name: "fsm/step", forbidden: above("fsm/step")},
 	{name: "fsm/alert", forbidden: above("fsm/alert")},
 	{name: "fsm/tag", forbidden: above("fsm/tag")},
 	{name: "fsm/stream", forbidden: above("fsm/stream")},
@@ -82,7 +83,7 @@ var arrows = []struct {
 
 // machine lists the packages of the state machine from the top down, as ARCHITECTURE.md does.
 var machine = []string{
-	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/txnlog", "fsm/tag", "fsm/alert", "fsm/stream", "fsm/queue", "fsm/effect", "fsm/inbox",
+	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/step", "fsm/txnlog", "fsm/tag", "fsm/alert", "fsm/stream", "fsm/queue", "fsm/effect", "fsm/inbox",
 	"fsm/claim", "fsm/access", "fsm/metric", "fsm/quota", "fsm/audit", "fsm/table",
 }
 
