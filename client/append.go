@@ -77,6 +77,7 @@ func (a *Agent) Append(ctx context.Context, state Appended, opts ...SaveOption) 
 func (a *Agent) sendAppend(ctx context.Context, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool) (resp *hawserv1.SaveResponse, err error) {
 	req.Request, req.ExpectVersion = wire.RequestToProto(id, 0), id.Expect
 	wire.SetClaimUse(ctx, req)
+	wire.SetForgetting(ctx, req)
 	cl := a.client.request("save", id, repeat)
 	cl.risk.needs, cl.throttled, cl.shape = mayCreate(id), true, unary
 	if cl.bytes = len(req.GetPayload().GetData()); cl.bytes > record.MaxInline {

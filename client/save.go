@@ -148,6 +148,7 @@ func (a *Agent) sendState(
 	a.encode(ctx, out, id)
 	req.Request, req.ExpectVersion, req.Sha256 = wire.RequestToProto(id, 0), id.Expect, out.hash[:]
 	wire.SetClaimUse(ctx, req)
+	wire.SetForgetting(ctx, req)
 	req.IfMissing = wire.IfMissing(ctx)
 	cl := a.client.request("save", id, repeat)
 	cl.risk.needs, cl.throttled = mayCreate(id), true

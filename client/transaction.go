@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"math/bits"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -27,18 +26,19 @@ import (
 
 // Txn specifies a transaction, in which several agents change atomically.
 type Txn struct {
-	// ID identifies the transaction in the client's namespace. If it is empty, a random id is
-	// generated. A call from any process with the same id, participants, payloads and Deadline
-	// joins the existing transaction instead of beginning a new one. Without Once, a call with
-	// another deadline can commit the id again.
-	ID string
-	// Once lets ID commit at most once, so that a job can be delivered again. A call with the same
-	// participants and payloads returns the first commit, with TxnInfo.Repeated set, or waits for an
-	// attempt that is in progress. Other participants or payloads get hawser.ErrRequestMismatch. If a
-	// rollback has undone the commit, the error is hawser.ErrTxnUndone; see [Client.PermitTxn].
+	// ID identifies the transaction in the client's namespace, so that a job can be delivered again. If
+	// it is empty, a random id is generated.
+	//
+	// A call with the same id, participants and payloads returns the earlier commit, with
+	// TxnInfo.Repeated set, or waits for an attempt that is in progress. Other participants or payloads
+	// get hawser.ErrRequestMismatch. Without Once, that needs feature level 11, and lasts while the
+	// transaction log has the commit and no rollback has undone it.
 	//
 	// After an abort, a call makes a new attempt. It first waits until the aborted attempt is past its
 	// deadline and acknowledged. With Deadline it does not wait, and returns hawser.ErrTxnLocked.
+	ID string
+	// Once lets ID commit at most once. A full transaction log then keeps the commit. If a rollback has
+	// undone the commit, the error is hawser.ErrTxnUndone; see [Client.PermitTxn].
 	//
 	// The guarantee ends with the time of the transaction log, seven days by default, and at a restore
 	// from a backup. Below feature level 7, the error is hawser.ErrUnimplemented.
@@ -174,13 +174,10 @@ func (x *initiator) awaitID(ctx context.Context, timeout time.Duration, inUse er
 func (x *initiator) committed(t Txn) hawser.TxnInfo {
 	info := x.info
 	switch {
-	case !info.DeadlineAt.Equal(x.deadline):
+	case info.ID != x.id || !info.DeadlineAt.Equal(x.deadline):
 		info.Repeated = true
 	case t.Deadline.IsZero() || x.sawUndecided: // the node has only recognized this call's own retry
 		info.Repeated = false
-	}
-	if commits := info.EarlierCommits + 1; !info.Repeated && !info.Once && commits > 1 && bits.OnesCount64(commits) == 1 {
-		x.client.cfg.Logger.Warn("a transaction id has committed again; set Txn.Once if it must commit at most once", "txn", x.id.String(), "commits", commits)
 	}
 	return info
 }
@@ -221,7 +218,8 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	case t.Timeout < 0 || t.Timeout > hawser.MaxTxnTimeout:
 		return refuse(hawser.CodeInvalid, "the timeout is %s, but must be between 0 and %s", t.Timeout, hawser.MaxTxnTimeout)
 	}
-	x.request = &hawserv1.TransactRequest{Id: wire.TxnIDToProto(x.id), Manual: t.Decide != nil}
+	x.request = &hawserv1.TransactRequest{Id: wire.TxnIDToProto(x.id), Manual: t.Decide != nil, Step: wire.StepOf(ctx)}
+	x.request.Deduplicate = t.ID != "" && !t.Once && !wire.ReusesID(ctx)
 	size := 0
 	for _, task := range t.Participants {
 		agent, err := hawser.NewAgentID(c.cfg.Namespace, c.local(task.Agent))
@@ -256,7 +254,7 @@ func (x *initiator) schedule(ctx context.Context, timeout time.Duration, ask boo
 		}
 	}
 	timeout = cmp.Or(timeout, hawser.DefaultTxnTimeout)
-	if x.once { // the deadline identifies the call, so it must differ even if the clock is coarse
+	if x.once || x.request.GetDeduplicate() { // the deadline identifies the call, so it must differ even if the clock is coarse
 		timeout -= rand.N(min(timeout, 10*time.Millisecond))
 	}
 	x.setDeadline(x.client.clock.now().Add(timeout))
@@ -265,9 +263,12 @@ func (x *initiator) schedule(ctx context.Context, timeout time.Duration, ask boo
 
 func (x *initiator) setDeadline(deadline time.Time) {
 	x.deadline, x.request.Generation = deadline, x.client.generation.Load()
-	if x.once {
+	switch {
+	case x.once:
 		x.request.OnceDeadline = timestamppb.New(deadline)
-	} else {
+	case x.request.GetStep() != nil:
+		x.request.Step.Deadline = timestamppb.New(deadline)
+	default:
 		x.request.Deadline = timestamppb.New(deadline)
 	}
 }
@@ -330,7 +331,11 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {
 			return notStarted("begin transaction", x.id.String(), joinCause(ctx.Err(), err))
 		}
-		if x.once && ignoresOnce(err) {
+		if x.request.GetStep() != nil && findsNoDeadline(err) {
+			return hawser.Errorf(hawser.CodeUnimplemented, "begin the transaction of a step", "",
+				"this needs feature level 11, and a node runs an earlier release; upgrade all nodes to 0.10.0 or later").WithReason(hawser.ReasonFeatureLevel)
+		}
+		if x.once && findsNoDeadline(err) {
 			return hawser.Errorf(hawser.CodeUnimplemented, opBeginOnce, "",
 				"this needs feature level 7, and a node runs an earlier release; upgrade all nodes to 0.6.0 or later").WithReason(hawser.ReasonFeatureLevel)
 		}
@@ -342,9 +347,9 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 	return &hawser.UnknownTxnError{ID: x.id, Deadline: x.deadline, Err: joinCause(ctx.Err(), err)}
 }
 
-// ignoresOnce reports whether err is the refusal of a node before 0.6.0, which finds no deadline in a
-// request with Txn.Once.
-func ignoresOnce(err error) bool {
+// findsNoDeadline reports whether err is the refusal of a node that does not know the field with the
+// request's deadline.
+func findsNoDeadline(err error) bool {
 	refusal, ok := errors.AsType[*hawser.Error](err)
 	return ok && refusal.Code == hawser.CodeInvalid && refusal.Msg == "the deadline is missing"
 }
@@ -352,7 +357,7 @@ func ignoresOnce(err error) bool {
 // isTaken reports whether the id has committed and cannot commit again.
 func (x *initiator) isTaken(ctx context.Context) bool {
 	before, err := x.client.Txn(ctx, x.id.ID)
-	return err == nil && before.State == hawser.TxnCommitted && (x.once || before.Once)
+	return err == nil && before.State == hawser.TxnCommitted && (x.once || before.Once || x.request.GetDeduplicate())
 }
 
 // followsUnattended reports whether the transaction ID can be reused now or soon. The cluster frees

@@ -193,7 +193,7 @@ func (in *saveAllRequest) save(ctx context.Context, parts []*preparedPart) ([]ha
 		v, err := parts[0].agent.Save(in.applyTo(ctx), parts[0].state, parts[0].options...)
 		return []hawser.Version{v}, err
 	}
-	if in.claiming != (claiming{}) {
+	if in.EndLease != nil || in.IfUnowned {
 		return nil, invalid("parts", "Hawser-End-Lease and Hawser-If-Unowned need a body with exactly one part")
 	}
 	return in.client.SaveAll(ctx, saves...)

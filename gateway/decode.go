@@ -214,7 +214,7 @@ func (x *parameter) set(field reflect.Value, values []string) error {
 
 // isRepeatable reports whether a parameter of type t collects several values.
 func isRepeatable(t reflect.Type) bool {
-	return t.Kind() == reflect.Map || t == reflect.TypeFor[agentTags]() || t == reflect.TypeFor[wantedTags]()
+	return t.Kind() == reflect.Map || t == reflect.TypeFor[agentTags]() || t == reflect.TypeFor[wantedTags]() || t == reflect.TypeFor[scopes]()
 }
 
 func setOne(field reflect.Value, value string) (err error) {

@@ -126,15 +126,23 @@ func nonceOf(b []byte) (n nonce) {
 }
 
 // claiming holds the headers with which a save replaces separate calls that claim or release the
-// agent. The request types of routes that save embed it.
+// agent, or continues its step. The request types of routes that save embed it.
 type claiming struct {
 	EndLease  *nonce `header:"Hawser-End-Lease" doc:"the id of a lease to end atomically with the save. The lease must hold the claim in Hawser-Fence, and nothing else. Needs feature level 4"`
 	IfUnowned bool   `header:"Hawser-If-Unowned" doc:"true: save without a fence, even if the agent was claimed before, but fail with busy while it has an owner. Needs feature level 4"`
+
+	KeepCommits  bool   `header:"Hawser-Keep-Commits" doc:"true: the save does not end the agent's step. Otherwise a save with a fence forgets the commits of that step"`
+	ForgetScopes scopes `header:"Hawser-Forget-Scope" doc:"with Hawser-Keep-Commits, a percent-encoded scope whose commits the save forgets nevertheless; repeatable"`
 }
 
-// applyTo returns a context whose saves obey the request's headers for ending a lease and for
-// saving only while the agent has no owner.
+// applyTo returns a context whose saves obey the request's headers.
 func (c *claiming) applyTo(ctx context.Context) context.Context {
+	switch {
+	case !c.KeepCommits:
+		ctx = wire.EndingStep(ctx)
+	case len(c.ForgetScopes) > 0:
+		ctx = wire.EndingScopes(ctx, c.ForgetScopes)
+	}
 	use := wire.ClaimUse{IfUnowned: c.IfUnowned}
 	if c.EndLease != nil {
 		use.EndLease = c.EndLease[:]

@@ -4,8 +4,10 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -28,7 +30,32 @@ type transactRequest struct {
 		Deadline     time.Time      `json:"deadline,omitzero" doc:"a time on the cluster's clock, at most 10 minutes ahead; required with id, unless once is set"`
 		Once         bool           `json:"once,omitempty" doc:"let the id commit at most once while the transaction log has the commit; a repeat gets the first commit, whatever its deadline"`
 		Participants []participates `json:"participants" required:"true" doc:"1 to 64 agents; the owner of each agent votes"`
+		Step         *txnStep       `json:"step,omitempty" doc:"let the transaction commit once in all repeats of a step. A repeat has a new id, and gets the first commit with the id of that commit; needs feature level 11"`
 	} `body:"json"`
+}
+
+// txnStep is the place of a transaction in an agent's step.
+type txnStep struct {
+	Agent      string         `json:"agent" required:"true" exact:"true" doc:"the agent whose step begins the transaction; it must have a version, and need not take part"`
+	Namespace  string         `json:"namespace,omitempty" doc:"the agent's namespace; default: that of the transaction"`
+	Fence      jsonview.Fence `json:"fence" required:"true" doc:"the fence of the claim under which the step runs"`
+	After      uint64         `json:"after" required:"true" doc:"the newest version of the agent that the caller knows; the request fails with conflict if a later save has ended the step"`
+	Scope      string         `json:"scope" required:"true" doc:"text that is equal in each repeat, such as the numbers of the messages that the step has taken"`
+	Occurrence uint64         `json:"occurrence,omitempty" doc:"the number of transactions with equal participants and payloads that precede this one in its scope"`
+}
+
+// applyTo returns the context for the request's transaction.
+func (in *transactRequest) applyTo(ctx context.Context) (context.Context, error) {
+	ctx = wire.ReusingID(ctx)
+	step := in.Txn.Step
+	if step == nil {
+		return ctx, nil
+	}
+	agent, err := hawser.NewAgentID(cmp.Or(step.Namespace, in.client.Namespace()), step.Agent)
+	if err != nil {
+		return nil, fmt.Errorf("step: %w", err)
+	}
+	return wire.WithStep(ctx, wire.Step{Agent: agent, Fence: uint64(step.Fence), After: step.After, Scope: step.Scope, Occurrence: step.Occurrence}), nil
 }
 
 type participates struct {
@@ -40,6 +67,10 @@ type participates struct {
 func (s *Server) transact(ctx context.Context, in *transactRequest) (*jsonview.Transaction, error) {
 	if !in.Txn.Once && (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
 		return nil, invalid("transaction", "specify id and deadline together, or id and once: the cluster needs them to recognize a retry")
+	}
+	ctx, err := in.applyTo(ctx)
+	if err != nil {
+		return nil, err
 	}
 	ctx, end := s.untilClosing(ctx)
 	defer end()

@@ -143,6 +143,19 @@ func (l labels) String() string {
 // escape percent-encodes a key or value so that it is safe in a header and in a list of labels.
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
+// scopes lists the scopes of a step's transactions.
+type scopes []string
+
+// UnmarshalText implements encoding.TextUnmarshaler by adding one scope.
+func (s *scopes) UnmarshalText(text []byte) error {
+	scope, err := url.PathUnescape(string(text))
+	if err != nil || !utf8.ValidString(scope) {
+		return fmt.Errorf("%.80q is not percent-encoded UTF-8", text)
+	}
+	*s = append(*s, scope)
+	return nil
+}
+
 // wanted is a set of key=value labels to search for. Both parts are literal, and the key ends at the
 // first "=".
 type wanted map[string]string

@@ -204,10 +204,13 @@ var Table = []Row{
 	prefixRow[*hawserv1.AdmitRequest](hawserv1.Queues_Admit_FullMethodName, auth.Write),
 	listRow[*hawserv1.ListQueuesRequest](hawserv1.Queues_ListQueues_FullMethodName),
 	prefixRow[*hawserv1.UnserveRequest](hawserv1.Queues_Unserve_FullMethodName, auth.Operate),
-	on(hawserv1.Transactions_Transact_FullMethodName, auth.Write, "each participant", func(q *permissionCheck, r *hawserv1.TransactRequest) {
+	on(hawserv1.Transactions_Transact_FullMethodName, auth.Write, "each participant, and the agent of its step", func(q *permissionCheck, r *hawserv1.TransactRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetId().GetNamespace()))
 		for _, task := range r.GetParticipants() {
 			q.agent(auth.Write, task.GetAgent())
+		}
+		if step := r.GetStep(); step != nil {
+			q.agent(auth.Write, step.GetAgent())
 		}
 	}),
 	transactionRow[*hawserv1.DecideRequest](hawserv1.Transactions_Decide_FullMethodName, auth.Write, "each participant"),

@@ -51,7 +51,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 		request: r, ids: []*hawserv1.RequestID{r.GetRequest()}, kind: kind, unknown: unknownOutcome(id),
 		local: func(ctx context.Context, attempt uint32) (*hawserv1.SaveResponse, error) {
 			command.Request.Attempt = attempt
-			return b.save(ctx, command, vote)
+			return b.save(ctx, r, command, vote)
 		},
 	})
 }
@@ -99,11 +99,12 @@ func isRemoval(s *history.Save) bool {
 	return s.Labels[labelRemoval] != "" && len(s.Effects) == 0 && len(s.DerivedFrom) == 0
 }
 
-// save submits command on this node. If vote is not nil, save submits the vote instead.
-func (b *Backend) save(ctx context.Context, command *history.Save, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
+// save submits the command of r on this node. If vote is not nil, save submits the vote instead.
+func (b *Backend) save(ctx context.Context, r *hawserv1.SaveRequest, command *history.Save, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if vote != nil {
 		return b.stageVote(ctx, vote)
 	}
+	command.Keep = keptCommits(r, b.Machine.Info().Level)
 	result, err := b.submit(ctx, command)
 	if hawser.CodeOf(err) == hawser.CodeStorageFull && isRemoval(command) && b.Machine.Info().Level >= table.Level7 {
 		removal := *command

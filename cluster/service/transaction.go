@@ -17,6 +17,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -80,15 +81,19 @@ func (b *Backend) explainAbort(resp *hawserv1.TransactResponse) {
 	}
 }
 
+// opBeginTxn names the beginning of a transaction in errors.
+const opBeginTxn = "begin transaction"
+
 // beginCommand validates r and returns its command.
 func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 	id, err := wire.TxnIDFromProto(r.GetId())
 	if err != nil {
 		return nil, err
 	}
-	const op = "begin transaction"
-	deadline, why := deadlineOf(cmp.Or(r.GetOnceDeadline(), r.GetDeadline()))
+	const op = opBeginTxn
+	deadline, why := deadlineOf(cmp.Or(r.GetOnceDeadline(), r.GetStep().GetDeadline(), r.GetDeadline()))
 	c := &twophase.BeginTxn{ID: id, Manual: r.GetManual(), Deadline: deadline, Generation: r.GetGeneration(), Once: r.GetOnceDeadline() != nil}
+	c.Deduplicate = r.GetDeduplicate() && !c.Once
 	switch n := len(r.GetParticipants()); {
 	case n == 0:
 		return nil, invalid(op, id, "the transaction has no participants")
@@ -111,7 +116,7 @@ func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 	if size > hawser.MaxTxnPayload {
 		return nil, tooLarge(op, id, "the payloads have %d bytes, the limit is %d", size, hawser.MaxTxnPayload)
 	}
-	return c, nil
+	return c, setStep(c, r.GetStep())
 }
 
 // begun returns the state of the transaction if this node knows that it has already begun, and
@@ -134,6 +139,7 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 	return route(ctx, b, leaderCall[*hawserv1.TransactResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.TransactResponse, error) {
+			command.Deduplicate = command.Deduplicate && b.Machine.Info().Level >= table.Level11
 			result, err := b.submit(ctx, command)
 			if err != nil {
 				return nil, err

@@ -269,7 +269,7 @@ func (b *Backend) stageAll(ctx context.Context, in incomingSave, upload [16]byte
 
 // saveStaged submits a save whose parts are staged.
 func (b *Backend) saveStaged(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
-	resp, err := b.save(ctx, in.command, in.vote)
+	resp, err := b.save(ctx, in.first.GetSave(), in.command, in.vote)
 	code := hawser.CodeOf(err)
 	switch {
 	case err == nil:

@@ -67,6 +67,9 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 	if err := setSaveMissing(command, r); err != nil {
 		return nil, none, err
 	}
+	if err := checkScopes(command, r); err != nil {
+		return nil, none, err
+	}
 	if err := setSaveTags(command, r.GetTags()); err != nil {
 		return nil, none, err
 	}

@@ -256,7 +256,12 @@ type SaveRequest struct {
 	// The names of up to 64 other agents in the namespace. The save fails with CONFLICT if one of them
 	// has a version. This is not allowed with a vote. It requires feature level 8; check the level
 	// first, because nodes of 0.6.0 and earlier ignore the field.
-	IfMissing     []string `protobuf:"bytes,35,rep,name=if_missing,json=ifMissing,proto3" json:"if_missing,omitempty"`
+	IfMissing []string `protobuf:"bytes,35,rep,name=if_missing,json=ifMissing,proto3" json:"if_missing,omitempty"`
+	// A save with a fence ends the agent's step, and forgets its commits (see TransactionStep), unless this
+	// field is set. Votes and the parts of SaveAll never forget commits.
+	KeepCommits bool `protobuf:"varint,36,opt,name=keep_commits,json=keepCommits,proto3" json:"keep_commits,omitempty"`
+	// With keep_commits, up to 1,000 scopes whose commits the save forgets nevertheless.
+	ForgetScopes  []string `protobuf:"bytes,37,rep,name=forget_scopes,json=forgetScopes,proto3" json:"forget_scopes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,6 +446,20 @@ func (x *SaveRequest) GetRestored() *RestoredFrom {
 func (x *SaveRequest) GetIfMissing() []string {
 	if x != nil {
 		return x.IfMissing
+	}
+	return nil
+}
+
+func (x *SaveRequest) GetKeepCommits() bool {
+	if x != nil {
+		return x.KeepCommits
+	}
+	return false
+}
+
+func (x *SaveRequest) GetForgetScopes() []string {
+	if x != nil {
+		return x.ForgetScopes
 	}
 	return nil
 }
@@ -4373,7 +4392,7 @@ var File_hawser_v1_state_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xa2\a\n" +
+	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xea\a\n" +
 	"\vSaveRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12,\n" +
@@ -4400,7 +4419,9 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x04tags\x18! \x01(\v2\x0f.hawser.v1.TagsR\x04tags\x123\n" +
 	"\brestored\x18\" \x01(\v2\x17.hawser.v1.RestoredFromR\brestored\x12\x1d\n" +
 	"\n" +
-	"if_missing\x18# \x03(\tR\tifMissing\x1a9\n" +
+	"if_missing\x18# \x03(\tR\tifMissing\x12!\n" +
+	"\fkeep_commits\x18$ \x01(\bR\vkeepCommits\x12#\n" +
+	"\rforget_scopes\x18% \x03(\tR\fforgetScopes\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x11\n" +

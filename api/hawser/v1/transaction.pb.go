@@ -534,7 +534,14 @@ type TransactRequest struct {
 	// Set this field instead of deadline to let the id commit at most once. A request with another
 	// deadline then gets the first commit. Nodes below feature level 7 reject the request, whereas
 	// they would ignore a flag.
-	OnceDeadline  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=once_deadline,json=onceDeadline,proto3" json:"once_deadline,omitempty"`
+	OnceDeadline *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=once_deadline,json=onceDeadline,proto3" json:"once_deadline,omitempty"`
+	// Set this field instead of deadline to let the transaction commit once in all repeats of a step.
+	// Each repeat has a new id, and gets the first commit with the id of that commit. This requires
+	// feature level 11.
+	Step *TransactionStep `protobuf:"bytes,7,opt,name=step,proto3" json:"step,omitempty"`
+	// If set, a request with another deadline gets the id's newest commit, while the transaction log has
+	// it and no rollback has undone it. Clusters below feature level 11 ignore the field.
+	Deduplicate   bool `protobuf:"varint,8,opt,name=deduplicate,proto3" json:"deduplicate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -611,6 +618,115 @@ func (x *TransactRequest) GetOnceDeadline() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *TransactRequest) GetStep() *TransactionStep {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *TransactRequest) GetDeduplicate() bool {
+	if x != nil {
+		return x.Deduplicate
+	}
+	return false
+}
+
+// TransactionStep is the place of a transaction in an agent's step. The agent, the scope, the
+// participants, their payloads and the occurrence identify the transaction. The cluster keeps the commit
+// until a save forgets it; see SaveRequest.keep_commits. A request aborts an undecided attempt with its
+// identity.
+type TransactionStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The agent whose step begins the transaction. It must have a version, and need not take part.
+	Agent *Agent `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	// The fencing token of the claim under which the step runs.
+	Fence uint64 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	// The newest version of the agent that the caller knows. The request fails with CONFLICT if a later
+	// save has ended the step.
+	After uint64 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
+	// 1 to 65,536 bytes that are equal in each repeat, such as the numbers of the step's messages.
+	Scope string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The number of equal transactions that precede this one in its scope.
+	Occurrence uint64 `protobuf:"varint,5,opt,name=occurrence,proto3" json:"occurrence,omitempty"`
+	// As TransactRequest.deadline. It is here so that a node that ignores the step rejects the request.
+	Deadline      *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactionStep) Reset() {
+	*x = TransactionStep{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactionStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactionStep) ProtoMessage() {}
+
+func (x *TransactionStep) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactionStep.ProtoReflect.Descriptor instead.
+func (*TransactionStep) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TransactionStep) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *TransactionStep) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+func (x *TransactionStep) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *TransactionStep) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *TransactionStep) GetOccurrence() uint64 {
+	if x != nil {
+		return x.Occurrence
+	}
+	return 0
+}
+
+func (x *TransactionStep) GetDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
+}
+
 // TransactionTask is one agent's part of a transaction. Only the initiator and the agent interpret
 // the payload.
 type TransactionTask struct {
@@ -623,7 +739,7 @@ type TransactionTask struct {
 
 func (x *TransactionTask) Reset() {
 	*x = TransactionTask{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[4]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +751,7 @@ func (x *TransactionTask) String() string {
 func (*TransactionTask) ProtoMessage() {}
 
 func (x *TransactionTask) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[4]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +764,7 @@ func (x *TransactionTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionTask.ProtoReflect.Descriptor instead.
 func (*TransactionTask) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{4}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TransactionTask) GetAgent() *Agent {
@@ -675,7 +791,7 @@ type TransactResponse struct {
 
 func (x *TransactResponse) Reset() {
 	*x = TransactResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[5]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -687,7 +803,7 @@ func (x *TransactResponse) String() string {
 func (*TransactResponse) ProtoMessage() {}
 
 func (x *TransactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[5]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -700,7 +816,7 @@ func (x *TransactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResponse.ProtoReflect.Descriptor instead.
 func (*TransactResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{5}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TransactResponse) GetHeader() *Header {
@@ -733,7 +849,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[6]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -745,7 +861,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[6]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -758,7 +874,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{6}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DecideRequest) GetId() *TransactionID {
@@ -806,7 +922,7 @@ type DecideResponse struct {
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[7]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +934,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[7]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +947,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{7}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DecideResponse) GetHeader() *Header {
@@ -857,7 +973,7 @@ type ParticipateRequest struct {
 
 func (x *ParticipateRequest) Reset() {
 	*x = ParticipateRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[8]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +985,7 @@ func (x *ParticipateRequest) String() string {
 func (*ParticipateRequest) ProtoMessage() {}
 
 func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[8]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +998,7 @@ func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateRequest.ProtoReflect.Descriptor instead.
 func (*ParticipateRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{8}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ParticipateRequest) GetAgent() *Agent {
@@ -912,7 +1028,7 @@ type ParticipateResponse struct {
 
 func (x *ParticipateResponse) Reset() {
 	*x = ParticipateResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[9]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1040,7 @@ func (x *ParticipateResponse) String() string {
 func (*ParticipateResponse) ProtoMessage() {}
 
 func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[9]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1053,7 @@ func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateResponse.ProtoReflect.Descriptor instead.
 func (*ParticipateResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{9}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ParticipateResponse) GetHeader() *Header {
@@ -1003,7 +1119,7 @@ type VoteRequest struct {
 
 func (x *VoteRequest) Reset() {
 	*x = VoteRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[10]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1131,7 @@ func (x *VoteRequest) String() string {
 func (*VoteRequest) ProtoMessage() {}
 
 func (x *VoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[10]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1144,7 @@ func (x *VoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteRequest.ProtoReflect.Descriptor instead.
 func (*VoteRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{10}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VoteRequest) GetId() *TransactionID {
@@ -1097,7 +1213,7 @@ type VoteResponse struct {
 
 func (x *VoteResponse) Reset() {
 	*x = VoteResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[11]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1225,7 @@ func (x *VoteResponse) String() string {
 func (*VoteResponse) ProtoMessage() {}
 
 func (x *VoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[11]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1238,7 @@ func (x *VoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteResponse.ProtoReflect.Descriptor instead.
 func (*VoteResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{11}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VoteResponse) GetHeader() *Header {
@@ -1155,7 +1271,7 @@ type AcknowledgeRequest struct {
 
 func (x *AcknowledgeRequest) Reset() {
 	*x = AcknowledgeRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[12]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1283,7 @@ func (x *AcknowledgeRequest) String() string {
 func (*AcknowledgeRequest) ProtoMessage() {}
 
 func (x *AcknowledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[12]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1296,7 @@ func (x *AcknowledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{12}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AcknowledgeRequest) GetId() *TransactionID {
@@ -1234,7 +1350,7 @@ type AcknowledgeResponse struct {
 
 func (x *AcknowledgeResponse) Reset() {
 	*x = AcknowledgeResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[13]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1362,7 @@ func (x *AcknowledgeResponse) String() string {
 func (*AcknowledgeResponse) ProtoMessage() {}
 
 func (x *AcknowledgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[13]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1375,7 @@ func (x *AcknowledgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{13}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AcknowledgeResponse) GetHeader() *Header {
@@ -1281,7 +1397,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[14]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1409,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[14]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1422,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{14}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResolveRequest) GetId() *TransactionID {
@@ -1347,7 +1463,7 @@ type ResolveResponse struct {
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[15]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1475,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[15]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1488,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{15}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResolveResponse) GetHeader() *Header {
@@ -1399,7 +1515,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[16]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1527,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[16]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1540,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{16}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ForgetRequest) GetId() *TransactionID {
@@ -1450,7 +1566,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[17]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1578,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[17]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1591,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ForgetResponse) GetHeader() *Header {
@@ -1498,7 +1614,7 @@ type ShowTransactionRequest struct {
 
 func (x *ShowTransactionRequest) Reset() {
 	*x = ShowTransactionRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[18]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1626,7 @@ func (x *ShowTransactionRequest) String() string {
 func (*ShowTransactionRequest) ProtoMessage() {}
 
 func (x *ShowTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[18]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1639,7 @@ func (x *ShowTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ShowTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShowTransactionRequest) GetId() *TransactionID {
@@ -1557,7 +1673,7 @@ type ShowTransactionResponse struct {
 
 func (x *ShowTransactionResponse) Reset() {
 	*x = ShowTransactionResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[19]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1685,7 @@ func (x *ShowTransactionResponse) String() string {
 func (*ShowTransactionResponse) ProtoMessage() {}
 
 func (x *ShowTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[19]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1698,7 @@ func (x *ShowTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ShowTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShowTransactionResponse) GetHeader() *Header {
@@ -1613,7 +1729,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[20]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1741,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[20]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1754,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListTransactionsRequest) GetNamespace() string {
@@ -1687,7 +1803,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[21]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1815,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[21]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1828,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{21}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListTransactionsResponse) GetHeader() *Header {
@@ -1752,7 +1868,7 @@ type ReportFailureRequest struct {
 
 func (x *ReportFailureRequest) Reset() {
 	*x = ReportFailureRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[22]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +1880,7 @@ func (x *ReportFailureRequest) String() string {
 func (*ReportFailureRequest) ProtoMessage() {}
 
 func (x *ReportFailureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[22]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +1893,7 @@ func (x *ReportFailureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFailureRequest.ProtoReflect.Descriptor instead.
 func (*ReportFailureRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{22}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReportFailureRequest) GetId() *TransactionID {
@@ -1831,7 +1947,7 @@ type ReportFailureResponse struct {
 
 func (x *ReportFailureResponse) Reset() {
 	*x = ReportFailureResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[23]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1959,7 @@ func (x *ReportFailureResponse) String() string {
 func (*ReportFailureResponse) ProtoMessage() {}
 
 func (x *ReportFailureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[23]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1972,7 @@ func (x *ReportFailureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFailureResponse.ProtoReflect.Descriptor instead.
 func (*ReportFailureResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{23}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReportFailureResponse) GetHeader() *Header {
@@ -1889,7 +2005,7 @@ type ListDecisionsRequest struct {
 
 func (x *ListDecisionsRequest) Reset() {
 	*x = ListDecisionsRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[24]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2017,7 @@ func (x *ListDecisionsRequest) String() string {
 func (*ListDecisionsRequest) ProtoMessage() {}
 
 func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[24]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2030,7 @@ func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{24}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListDecisionsRequest) GetNamespace() string {
@@ -1998,7 +2114,7 @@ type ListDecisionsResponse struct {
 
 func (x *ListDecisionsResponse) Reset() {
 	*x = ListDecisionsResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[25]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2010,7 +2126,7 @@ func (x *ListDecisionsResponse) String() string {
 func (*ListDecisionsResponse) ProtoMessage() {}
 
 func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[25]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2023,7 +2139,7 @@ func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{25}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListDecisionsResponse) GetHeader() *Header {
@@ -2057,7 +2173,7 @@ type ShowTransactionLogRequest struct {
 
 func (x *ShowTransactionLogRequest) Reset() {
 	*x = ShowTransactionLogRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[26]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2185,7 @@ func (x *ShowTransactionLogRequest) String() string {
 func (*ShowTransactionLogRequest) ProtoMessage() {}
 
 func (x *ShowTransactionLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[26]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2198,7 @@ func (x *ShowTransactionLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTransactionLogRequest.ProtoReflect.Descriptor instead.
 func (*ShowTransactionLogRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{26}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ShowTransactionLogRequest) GetNamespace() string {
@@ -2120,7 +2236,7 @@ type ShowTransactionLogResponse struct {
 
 func (x *ShowTransactionLogResponse) Reset() {
 	*x = ShowTransactionLogResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[27]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2248,7 @@ func (x *ShowTransactionLogResponse) String() string {
 func (*ShowTransactionLogResponse) ProtoMessage() {}
 
 func (x *ShowTransactionLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[27]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2261,7 @@ func (x *ShowTransactionLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTransactionLogResponse.ProtoReflect.Descriptor instead.
 func (*ShowTransactionLogResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{27}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ShowTransactionLogResponse) GetHeader() *Header {
@@ -2223,7 +2339,7 @@ type SetTransactionLogRequest struct {
 
 func (x *SetTransactionLogRequest) Reset() {
 	*x = SetTransactionLogRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[28]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2235,7 +2351,7 @@ func (x *SetTransactionLogRequest) String() string {
 func (*SetTransactionLogRequest) ProtoMessage() {}
 
 func (x *SetTransactionLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[28]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2248,7 +2364,7 @@ func (x *SetTransactionLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTransactionLogRequest.ProtoReflect.Descriptor instead.
 func (*SetTransactionLogRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{28}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetTransactionLogRequest) GetNamespace() string {
@@ -2281,7 +2397,7 @@ type SetTransactionLogResponse struct {
 
 func (x *SetTransactionLogResponse) Reset() {
 	*x = SetTransactionLogResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[29]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2409,7 @@ func (x *SetTransactionLogResponse) String() string {
 func (*SetTransactionLogResponse) ProtoMessage() {}
 
 func (x *SetTransactionLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[29]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2422,7 @@ func (x *SetTransactionLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTransactionLogResponse.ProtoReflect.Descriptor instead.
 func (*SetTransactionLogResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{29}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetTransactionLogResponse) GetHeader() *Header {
@@ -2330,7 +2446,7 @@ type ListUndoneRequest struct {
 
 func (x *ListUndoneRequest) Reset() {
 	*x = ListUndoneRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[30]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2458,7 @@ func (x *ListUndoneRequest) String() string {
 func (*ListUndoneRequest) ProtoMessage() {}
 
 func (x *ListUndoneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[30]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2471,7 @@ func (x *ListUndoneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUndoneRequest.ProtoReflect.Descriptor instead.
 func (*ListUndoneRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{30}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListUndoneRequest) GetNamespace() string {
@@ -2404,7 +2520,7 @@ type ListUndoneResponse struct {
 
 func (x *ListUndoneResponse) Reset() {
 	*x = ListUndoneResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[31]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2532,7 @@ func (x *ListUndoneResponse) String() string {
 func (*ListUndoneResponse) ProtoMessage() {}
 
 func (x *ListUndoneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[31]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2545,7 @@ func (x *ListUndoneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUndoneResponse.ProtoReflect.Descriptor instead.
 func (*ListUndoneResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{31}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListUndoneResponse) GetHeader() *Header {
@@ -2465,7 +2581,7 @@ type LoggedCommit struct {
 
 func (x *LoggedCommit) Reset() {
 	*x = LoggedCommit{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[32]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2593,7 @@ func (x *LoggedCommit) String() string {
 func (*LoggedCommit) ProtoMessage() {}
 
 func (x *LoggedCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[32]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2606,7 @@ func (x *LoggedCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedCommit.ProtoReflect.Descriptor instead.
 func (*LoggedCommit) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{32}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LoggedCommit) GetId() string {
@@ -2526,7 +2642,7 @@ type AcknowledgeUndoRequest struct {
 
 func (x *AcknowledgeUndoRequest) Reset() {
 	*x = AcknowledgeUndoRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[33]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2538,7 +2654,7 @@ func (x *AcknowledgeUndoRequest) String() string {
 func (*AcknowledgeUndoRequest) ProtoMessage() {}
 
 func (x *AcknowledgeUndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[33]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2551,7 +2667,7 @@ func (x *AcknowledgeUndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeUndoRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeUndoRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{33}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AcknowledgeUndoRequest) GetNamespace() string {
@@ -2585,7 +2701,7 @@ type AcknowledgeUndoResponse struct {
 
 func (x *AcknowledgeUndoResponse) Reset() {
 	*x = AcknowledgeUndoResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[34]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2597,7 +2713,7 @@ func (x *AcknowledgeUndoResponse) String() string {
 func (*AcknowledgeUndoResponse) ProtoMessage() {}
 
 func (x *AcknowledgeUndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[34]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2610,7 +2726,7 @@ func (x *AcknowledgeUndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeUndoResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeUndoResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{34}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AcknowledgeUndoResponse) GetHeader() *Header {
@@ -2639,7 +2755,7 @@ type PermitCommitRequest struct {
 
 func (x *PermitCommitRequest) Reset() {
 	*x = PermitCommitRequest{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[35]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2767,7 @@ func (x *PermitCommitRequest) String() string {
 func (*PermitCommitRequest) ProtoMessage() {}
 
 func (x *PermitCommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[35]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2780,7 @@ func (x *PermitCommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermitCommitRequest.ProtoReflect.Descriptor instead.
 func (*PermitCommitRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{35}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PermitCommitRequest) GetNamespace() string {
@@ -2698,7 +2814,7 @@ type PermitCommitResponse struct {
 
 func (x *PermitCommitResponse) Reset() {
 	*x = PermitCommitResponse{}
-	mi := &file_hawser_v1_transaction_proto_msgTypes[36]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2826,7 @@ func (x *PermitCommitResponse) String() string {
 func (*PermitCommitResponse) ProtoMessage() {}
 
 func (x *PermitCommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_transaction_proto_msgTypes[36]
+	mi := &file_hawser_v1_transaction_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2839,7 @@ func (x *PermitCommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermitCommitResponse.ProtoReflect.Descriptor instead.
 func (*PermitCommitResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{36}
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PermitCommitResponse) GetHeader() *Header {
@@ -2784,7 +2900,7 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x06undone\x18\t \x01(\bR\x06undone\x12\x1b\n" +
 	"\tundone_by\x18\n" +
 	" \x01(\x04R\bundoneBy\x12#\n" +
-	"\rexternal_work\x18\v \x01(\bR\fexternalWork\"\xac\x02\n" +
+	"\rexternal_work\x18\v \x01(\bR\fexternalWork\"\xfe\x02\n" +
 	"\x0fTransactRequest\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12>\n" +
 	"\fparticipants\x18\x02 \x03(\v2\x1a.hawser.v1.TransactionTaskR\fparticipants\x12\x16\n" +
@@ -2793,7 +2909,18 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x05 \x01(\x04R\n" +
 	"generation\x12?\n" +
-	"\ronce_deadline\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\fonceDeadline\"S\n" +
+	"\ronce_deadline\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\fonceDeadline\x12.\n" +
+	"\x04step\x18\a \x01(\v2\x1a.hawser.v1.TransactionStepR\x04step\x12 \n" +
+	"\vdeduplicate\x18\b \x01(\bR\vdeduplicate\"\xd3\x01\n" +
+	"\x0fTransactionStep\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x14\n" +
+	"\x05scope\x18\x04 \x01(\tR\x05scope\x12\x1e\n" +
+	"\n" +
+	"occurrence\x18\x05 \x01(\x04R\n" +
+	"occurrence\x126\n" +
+	"\bdeadline\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"S\n" +
 	"\x0fTransactionTask\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\"w\n" +
@@ -3001,7 +3128,7 @@ func file_hawser_v1_transaction_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_transaction_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_hawser_v1_transaction_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_hawser_v1_transaction_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_hawser_v1_transaction_proto_goTypes = []any{
 	(TransactionState)(0),              // 0: hawser.v1.TransactionState
 	(TransactionVote)(0),               // 1: hawser.v1.TransactionVote
@@ -3009,152 +3136,156 @@ var file_hawser_v1_transaction_proto_goTypes = []any{
 	(*Transaction)(nil),                // 3: hawser.v1.Transaction
 	(*TransactionParticipant)(nil),     // 4: hawser.v1.TransactionParticipant
 	(*TransactRequest)(nil),            // 5: hawser.v1.TransactRequest
-	(*TransactionTask)(nil),            // 6: hawser.v1.TransactionTask
-	(*TransactResponse)(nil),           // 7: hawser.v1.TransactResponse
-	(*DecideRequest)(nil),              // 8: hawser.v1.DecideRequest
-	(*DecideResponse)(nil),             // 9: hawser.v1.DecideResponse
-	(*ParticipateRequest)(nil),         // 10: hawser.v1.ParticipateRequest
-	(*ParticipateResponse)(nil),        // 11: hawser.v1.ParticipateResponse
-	(*VoteRequest)(nil),                // 12: hawser.v1.VoteRequest
-	(*VoteResponse)(nil),               // 13: hawser.v1.VoteResponse
-	(*AcknowledgeRequest)(nil),         // 14: hawser.v1.AcknowledgeRequest
-	(*AcknowledgeResponse)(nil),        // 15: hawser.v1.AcknowledgeResponse
-	(*ResolveRequest)(nil),             // 16: hawser.v1.ResolveRequest
-	(*ResolveResponse)(nil),            // 17: hawser.v1.ResolveResponse
-	(*ForgetRequest)(nil),              // 18: hawser.v1.ForgetRequest
-	(*ForgetResponse)(nil),             // 19: hawser.v1.ForgetResponse
-	(*ShowTransactionRequest)(nil),     // 20: hawser.v1.ShowTransactionRequest
-	(*ShowTransactionResponse)(nil),    // 21: hawser.v1.ShowTransactionResponse
-	(*ListTransactionsRequest)(nil),    // 22: hawser.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),   // 23: hawser.v1.ListTransactionsResponse
-	(*ReportFailureRequest)(nil),       // 24: hawser.v1.ReportFailureRequest
-	(*ReportFailureResponse)(nil),      // 25: hawser.v1.ReportFailureResponse
-	(*ListDecisionsRequest)(nil),       // 26: hawser.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),      // 27: hawser.v1.ListDecisionsResponse
-	(*ShowTransactionLogRequest)(nil),  // 28: hawser.v1.ShowTransactionLogRequest
-	(*ShowTransactionLogResponse)(nil), // 29: hawser.v1.ShowTransactionLogResponse
-	(*SetTransactionLogRequest)(nil),   // 30: hawser.v1.SetTransactionLogRequest
-	(*SetTransactionLogResponse)(nil),  // 31: hawser.v1.SetTransactionLogResponse
-	(*ListUndoneRequest)(nil),          // 32: hawser.v1.ListUndoneRequest
-	(*ListUndoneResponse)(nil),         // 33: hawser.v1.ListUndoneResponse
-	(*LoggedCommit)(nil),               // 34: hawser.v1.LoggedCommit
-	(*AcknowledgeUndoRequest)(nil),     // 35: hawser.v1.AcknowledgeUndoRequest
-	(*AcknowledgeUndoResponse)(nil),    // 36: hawser.v1.AcknowledgeUndoResponse
-	(*PermitCommitRequest)(nil),        // 37: hawser.v1.PermitCommitRequest
-	(*PermitCommitResponse)(nil),       // 38: hawser.v1.PermitCommitResponse
-	(*timestamppb.Timestamp)(nil),      // 39: google.protobuf.Timestamp
-	(*Agent)(nil),                      // 40: hawser.v1.Agent
-	(*Header)(nil),                     // 41: hawser.v1.Header
-	(*Version)(nil),                    // 42: hawser.v1.Version
-	(*ReadOptions)(nil),                // 43: hawser.v1.ReadOptions
-	(*durationpb.Duration)(nil),        // 44: google.protobuf.Duration
+	(*TransactionStep)(nil),            // 6: hawser.v1.TransactionStep
+	(*TransactionTask)(nil),            // 7: hawser.v1.TransactionTask
+	(*TransactResponse)(nil),           // 8: hawser.v1.TransactResponse
+	(*DecideRequest)(nil),              // 9: hawser.v1.DecideRequest
+	(*DecideResponse)(nil),             // 10: hawser.v1.DecideResponse
+	(*ParticipateRequest)(nil),         // 11: hawser.v1.ParticipateRequest
+	(*ParticipateResponse)(nil),        // 12: hawser.v1.ParticipateResponse
+	(*VoteRequest)(nil),                // 13: hawser.v1.VoteRequest
+	(*VoteResponse)(nil),               // 14: hawser.v1.VoteResponse
+	(*AcknowledgeRequest)(nil),         // 15: hawser.v1.AcknowledgeRequest
+	(*AcknowledgeResponse)(nil),        // 16: hawser.v1.AcknowledgeResponse
+	(*ResolveRequest)(nil),             // 17: hawser.v1.ResolveRequest
+	(*ResolveResponse)(nil),            // 18: hawser.v1.ResolveResponse
+	(*ForgetRequest)(nil),              // 19: hawser.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 20: hawser.v1.ForgetResponse
+	(*ShowTransactionRequest)(nil),     // 21: hawser.v1.ShowTransactionRequest
+	(*ShowTransactionResponse)(nil),    // 22: hawser.v1.ShowTransactionResponse
+	(*ListTransactionsRequest)(nil),    // 23: hawser.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),   // 24: hawser.v1.ListTransactionsResponse
+	(*ReportFailureRequest)(nil),       // 25: hawser.v1.ReportFailureRequest
+	(*ReportFailureResponse)(nil),      // 26: hawser.v1.ReportFailureResponse
+	(*ListDecisionsRequest)(nil),       // 27: hawser.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),      // 28: hawser.v1.ListDecisionsResponse
+	(*ShowTransactionLogRequest)(nil),  // 29: hawser.v1.ShowTransactionLogRequest
+	(*ShowTransactionLogResponse)(nil), // 30: hawser.v1.ShowTransactionLogResponse
+	(*SetTransactionLogRequest)(nil),   // 31: hawser.v1.SetTransactionLogRequest
+	(*SetTransactionLogResponse)(nil),  // 32: hawser.v1.SetTransactionLogResponse
+	(*ListUndoneRequest)(nil),          // 33: hawser.v1.ListUndoneRequest
+	(*ListUndoneResponse)(nil),         // 34: hawser.v1.ListUndoneResponse
+	(*LoggedCommit)(nil),               // 35: hawser.v1.LoggedCommit
+	(*AcknowledgeUndoRequest)(nil),     // 36: hawser.v1.AcknowledgeUndoRequest
+	(*AcknowledgeUndoResponse)(nil),    // 37: hawser.v1.AcknowledgeUndoResponse
+	(*PermitCommitRequest)(nil),        // 38: hawser.v1.PermitCommitRequest
+	(*PermitCommitResponse)(nil),       // 39: hawser.v1.PermitCommitResponse
+	(*timestamppb.Timestamp)(nil),      // 40: google.protobuf.Timestamp
+	(*Agent)(nil),                      // 41: hawser.v1.Agent
+	(*Header)(nil),                     // 42: hawser.v1.Header
+	(*Version)(nil),                    // 43: hawser.v1.Version
+	(*ReadOptions)(nil),                // 44: hawser.v1.ReadOptions
+	(*durationpb.Duration)(nil),        // 45: google.protobuf.Duration
 }
 var file_hawser_v1_transaction_proto_depIdxs = []int32{
 	2,  // 0: hawser.v1.Transaction.id:type_name -> hawser.v1.TransactionID
 	0,  // 1: hawser.v1.Transaction.state:type_name -> hawser.v1.TransactionState
-	39, // 2: hawser.v1.Transaction.begun_at:type_name -> google.protobuf.Timestamp
-	39, // 3: hawser.v1.Transaction.deadline_at:type_name -> google.protobuf.Timestamp
-	39, // 4: hawser.v1.Transaction.decided_at:type_name -> google.protobuf.Timestamp
+	40, // 2: hawser.v1.Transaction.begun_at:type_name -> google.protobuf.Timestamp
+	40, // 3: hawser.v1.Transaction.deadline_at:type_name -> google.protobuf.Timestamp
+	40, // 4: hawser.v1.Transaction.decided_at:type_name -> google.protobuf.Timestamp
 	4,  // 5: hawser.v1.Transaction.participants:type_name -> hawser.v1.TransactionParticipant
-	40, // 6: hawser.v1.TransactionParticipant.agent:type_name -> hawser.v1.Agent
+	41, // 6: hawser.v1.TransactionParticipant.agent:type_name -> hawser.v1.Agent
 	1,  // 7: hawser.v1.TransactionParticipant.vote:type_name -> hawser.v1.TransactionVote
 	2,  // 8: hawser.v1.TransactRequest.id:type_name -> hawser.v1.TransactionID
-	6,  // 9: hawser.v1.TransactRequest.participants:type_name -> hawser.v1.TransactionTask
-	39, // 10: hawser.v1.TransactRequest.deadline:type_name -> google.protobuf.Timestamp
-	39, // 11: hawser.v1.TransactRequest.once_deadline:type_name -> google.protobuf.Timestamp
-	40, // 12: hawser.v1.TransactionTask.agent:type_name -> hawser.v1.Agent
-	41, // 13: hawser.v1.TransactResponse.header:type_name -> hawser.v1.Header
-	3,  // 14: hawser.v1.TransactResponse.transaction:type_name -> hawser.v1.Transaction
-	2,  // 15: hawser.v1.DecideRequest.id:type_name -> hawser.v1.TransactionID
-	41, // 16: hawser.v1.DecideResponse.header:type_name -> hawser.v1.Header
-	3,  // 17: hawser.v1.DecideResponse.transaction:type_name -> hawser.v1.Transaction
-	40, // 18: hawser.v1.ParticipateRequest.agent:type_name -> hawser.v1.Agent
-	41, // 19: hawser.v1.ParticipateResponse.header:type_name -> hawser.v1.Header
-	3,  // 20: hawser.v1.ParticipateResponse.open:type_name -> hawser.v1.Transaction
-	3,  // 21: hawser.v1.ParticipateResponse.turn:type_name -> hawser.v1.Transaction
-	42, // 22: hawser.v1.ParticipateResponse.head:type_name -> hawser.v1.Version
-	2,  // 23: hawser.v1.VoteRequest.id:type_name -> hawser.v1.TransactionID
-	40, // 24: hawser.v1.VoteRequest.agent:type_name -> hawser.v1.Agent
-	41, // 25: hawser.v1.VoteResponse.header:type_name -> hawser.v1.Header
-	3,  // 26: hawser.v1.VoteResponse.transaction:type_name -> hawser.v1.Transaction
-	2,  // 27: hawser.v1.AcknowledgeRequest.id:type_name -> hawser.v1.TransactionID
-	40, // 28: hawser.v1.AcknowledgeRequest.agent:type_name -> hawser.v1.Agent
-	41, // 29: hawser.v1.AcknowledgeResponse.header:type_name -> hawser.v1.Header
-	2,  // 30: hawser.v1.ResolveRequest.id:type_name -> hawser.v1.TransactionID
-	40, // 31: hawser.v1.ResolveRequest.agent:type_name -> hawser.v1.Agent
-	41, // 32: hawser.v1.ResolveResponse.header:type_name -> hawser.v1.Header
-	3,  // 33: hawser.v1.ResolveResponse.transaction:type_name -> hawser.v1.Transaction
-	2,  // 34: hawser.v1.ForgetRequest.id:type_name -> hawser.v1.TransactionID
-	41, // 35: hawser.v1.ForgetResponse.header:type_name -> hawser.v1.Header
-	2,  // 36: hawser.v1.ShowTransactionRequest.id:type_name -> hawser.v1.TransactionID
-	43, // 37: hawser.v1.ShowTransactionRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 38: hawser.v1.ShowTransactionResponse.header:type_name -> hawser.v1.Header
-	3,  // 39: hawser.v1.ShowTransactionResponse.transaction:type_name -> hawser.v1.Transaction
-	43, // 40: hawser.v1.ListTransactionsRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 41: hawser.v1.ListTransactionsResponse.header:type_name -> hawser.v1.Header
-	3,  // 42: hawser.v1.ListTransactionsResponse.transactions:type_name -> hawser.v1.Transaction
-	2,  // 43: hawser.v1.ReportFailureRequest.id:type_name -> hawser.v1.TransactionID
-	40, // 44: hawser.v1.ReportFailureRequest.agent:type_name -> hawser.v1.Agent
-	41, // 45: hawser.v1.ReportFailureResponse.header:type_name -> hawser.v1.Header
-	43, // 46: hawser.v1.ListDecisionsRequest.read:type_name -> hawser.v1.ReadOptions
-	39, // 47: hawser.v1.ListDecisionsRequest.since:type_name -> google.protobuf.Timestamp
-	39, // 48: hawser.v1.ListDecisionsRequest.until:type_name -> google.protobuf.Timestamp
-	0,  // 49: hawser.v1.ListDecisionsRequest.outcome:type_name -> hawser.v1.TransactionState
-	41, // 50: hawser.v1.ListDecisionsResponse.header:type_name -> hawser.v1.Header
-	3,  // 51: hawser.v1.ListDecisionsResponse.transactions:type_name -> hawser.v1.Transaction
-	43, // 52: hawser.v1.ShowTransactionLogRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 53: hawser.v1.ShowTransactionLogResponse.header:type_name -> hawser.v1.Header
-	44, // 54: hawser.v1.ShowTransactionLogResponse.keep:type_name -> google.protobuf.Duration
-	39, // 55: hawser.v1.ShowTransactionLogResponse.since:type_name -> google.protobuf.Timestamp
-	44, // 56: hawser.v1.SetTransactionLogRequest.keep:type_name -> google.protobuf.Duration
-	41, // 57: hawser.v1.SetTransactionLogResponse.header:type_name -> hawser.v1.Header
-	43, // 58: hawser.v1.ListUndoneRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 59: hawser.v1.ListUndoneResponse.header:type_name -> hawser.v1.Header
-	3,  // 60: hawser.v1.ListUndoneResponse.transactions:type_name -> hawser.v1.Transaction
-	39, // 61: hawser.v1.LoggedCommit.decided_at:type_name -> google.protobuf.Timestamp
-	34, // 62: hawser.v1.AcknowledgeUndoRequest.commit:type_name -> hawser.v1.LoggedCommit
-	41, // 63: hawser.v1.AcknowledgeUndoResponse.header:type_name -> hawser.v1.Header
-	3,  // 64: hawser.v1.AcknowledgeUndoResponse.transaction:type_name -> hawser.v1.Transaction
-	34, // 65: hawser.v1.PermitCommitRequest.commit:type_name -> hawser.v1.LoggedCommit
-	41, // 66: hawser.v1.PermitCommitResponse.header:type_name -> hawser.v1.Header
-	3,  // 67: hawser.v1.PermitCommitResponse.transaction:type_name -> hawser.v1.Transaction
-	5,  // 68: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
-	8,  // 69: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
-	10, // 70: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
-	12, // 71: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
-	14, // 72: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
-	16, // 73: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
-	18, // 74: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
-	20, // 75: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
-	22, // 76: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
-	24, // 77: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
-	26, // 78: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
-	28, // 79: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
-	30, // 80: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
-	32, // 81: hawser.v1.Transactions.ListUndone:input_type -> hawser.v1.ListUndoneRequest
-	35, // 82: hawser.v1.Transactions.AcknowledgeUndo:input_type -> hawser.v1.AcknowledgeUndoRequest
-	37, // 83: hawser.v1.Transactions.PermitCommit:input_type -> hawser.v1.PermitCommitRequest
-	7,  // 84: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
-	9,  // 85: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
-	11, // 86: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
-	13, // 87: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
-	15, // 88: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
-	17, // 89: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
-	19, // 90: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
-	21, // 91: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
-	23, // 92: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
-	25, // 93: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
-	27, // 94: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
-	29, // 95: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
-	31, // 96: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
-	33, // 97: hawser.v1.Transactions.ListUndone:output_type -> hawser.v1.ListUndoneResponse
-	36, // 98: hawser.v1.Transactions.AcknowledgeUndo:output_type -> hawser.v1.AcknowledgeUndoResponse
-	38, // 99: hawser.v1.Transactions.PermitCommit:output_type -> hawser.v1.PermitCommitResponse
-	84, // [84:100] is the sub-list for method output_type
-	68, // [68:84] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	7,  // 9: hawser.v1.TransactRequest.participants:type_name -> hawser.v1.TransactionTask
+	40, // 10: hawser.v1.TransactRequest.deadline:type_name -> google.protobuf.Timestamp
+	40, // 11: hawser.v1.TransactRequest.once_deadline:type_name -> google.protobuf.Timestamp
+	6,  // 12: hawser.v1.TransactRequest.step:type_name -> hawser.v1.TransactionStep
+	41, // 13: hawser.v1.TransactionStep.agent:type_name -> hawser.v1.Agent
+	40, // 14: hawser.v1.TransactionStep.deadline:type_name -> google.protobuf.Timestamp
+	41, // 15: hawser.v1.TransactionTask.agent:type_name -> hawser.v1.Agent
+	42, // 16: hawser.v1.TransactResponse.header:type_name -> hawser.v1.Header
+	3,  // 17: hawser.v1.TransactResponse.transaction:type_name -> hawser.v1.Transaction
+	2,  // 18: hawser.v1.DecideRequest.id:type_name -> hawser.v1.TransactionID
+	42, // 19: hawser.v1.DecideResponse.header:type_name -> hawser.v1.Header
+	3,  // 20: hawser.v1.DecideResponse.transaction:type_name -> hawser.v1.Transaction
+	41, // 21: hawser.v1.ParticipateRequest.agent:type_name -> hawser.v1.Agent
+	42, // 22: hawser.v1.ParticipateResponse.header:type_name -> hawser.v1.Header
+	3,  // 23: hawser.v1.ParticipateResponse.open:type_name -> hawser.v1.Transaction
+	3,  // 24: hawser.v1.ParticipateResponse.turn:type_name -> hawser.v1.Transaction
+	43, // 25: hawser.v1.ParticipateResponse.head:type_name -> hawser.v1.Version
+	2,  // 26: hawser.v1.VoteRequest.id:type_name -> hawser.v1.TransactionID
+	41, // 27: hawser.v1.VoteRequest.agent:type_name -> hawser.v1.Agent
+	42, // 28: hawser.v1.VoteResponse.header:type_name -> hawser.v1.Header
+	3,  // 29: hawser.v1.VoteResponse.transaction:type_name -> hawser.v1.Transaction
+	2,  // 30: hawser.v1.AcknowledgeRequest.id:type_name -> hawser.v1.TransactionID
+	41, // 31: hawser.v1.AcknowledgeRequest.agent:type_name -> hawser.v1.Agent
+	42, // 32: hawser.v1.AcknowledgeResponse.header:type_name -> hawser.v1.Header
+	2,  // 33: hawser.v1.ResolveRequest.id:type_name -> hawser.v1.TransactionID
+	41, // 34: hawser.v1.ResolveRequest.agent:type_name -> hawser.v1.Agent
+	42, // 35: hawser.v1.ResolveResponse.header:type_name -> hawser.v1.Header
+	3,  // 36: hawser.v1.ResolveResponse.transaction:type_name -> hawser.v1.Transaction
+	2,  // 37: hawser.v1.ForgetRequest.id:type_name -> hawser.v1.TransactionID
+	42, // 38: hawser.v1.ForgetResponse.header:type_name -> hawser.v1.Header
+	2,  // 39: hawser.v1.ShowTransactionRequest.id:type_name -> hawser.v1.TransactionID
+	44, // 40: hawser.v1.ShowTransactionRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 41: hawser.v1.ShowTransactionResponse.header:type_name -> hawser.v1.Header
+	3,  // 42: hawser.v1.ShowTransactionResponse.transaction:type_name -> hawser.v1.Transaction
+	44, // 43: hawser.v1.ListTransactionsRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 44: hawser.v1.ListTransactionsResponse.header:type_name -> hawser.v1.Header
+	3,  // 45: hawser.v1.ListTransactionsResponse.transactions:type_name -> hawser.v1.Transaction
+	2,  // 46: hawser.v1.ReportFailureRequest.id:type_name -> hawser.v1.TransactionID
+	41, // 47: hawser.v1.ReportFailureRequest.agent:type_name -> hawser.v1.Agent
+	42, // 48: hawser.v1.ReportFailureResponse.header:type_name -> hawser.v1.Header
+	44, // 49: hawser.v1.ListDecisionsRequest.read:type_name -> hawser.v1.ReadOptions
+	40, // 50: hawser.v1.ListDecisionsRequest.since:type_name -> google.protobuf.Timestamp
+	40, // 51: hawser.v1.ListDecisionsRequest.until:type_name -> google.protobuf.Timestamp
+	0,  // 52: hawser.v1.ListDecisionsRequest.outcome:type_name -> hawser.v1.TransactionState
+	42, // 53: hawser.v1.ListDecisionsResponse.header:type_name -> hawser.v1.Header
+	3,  // 54: hawser.v1.ListDecisionsResponse.transactions:type_name -> hawser.v1.Transaction
+	44, // 55: hawser.v1.ShowTransactionLogRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 56: hawser.v1.ShowTransactionLogResponse.header:type_name -> hawser.v1.Header
+	45, // 57: hawser.v1.ShowTransactionLogResponse.keep:type_name -> google.protobuf.Duration
+	40, // 58: hawser.v1.ShowTransactionLogResponse.since:type_name -> google.protobuf.Timestamp
+	45, // 59: hawser.v1.SetTransactionLogRequest.keep:type_name -> google.protobuf.Duration
+	42, // 60: hawser.v1.SetTransactionLogResponse.header:type_name -> hawser.v1.Header
+	44, // 61: hawser.v1.ListUndoneRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 62: hawser.v1.ListUndoneResponse.header:type_name -> hawser.v1.Header
+	3,  // 63: hawser.v1.ListUndoneResponse.transactions:type_name -> hawser.v1.Transaction
+	40, // 64: hawser.v1.LoggedCommit.decided_at:type_name -> google.protobuf.Timestamp
+	35, // 65: hawser.v1.AcknowledgeUndoRequest.commit:type_name -> hawser.v1.LoggedCommit
+	42, // 66: hawser.v1.AcknowledgeUndoResponse.header:type_name -> hawser.v1.Header
+	3,  // 67: hawser.v1.AcknowledgeUndoResponse.transaction:type_name -> hawser.v1.Transaction
+	35, // 68: hawser.v1.PermitCommitRequest.commit:type_name -> hawser.v1.LoggedCommit
+	42, // 69: hawser.v1.PermitCommitResponse.header:type_name -> hawser.v1.Header
+	3,  // 70: hawser.v1.PermitCommitResponse.transaction:type_name -> hawser.v1.Transaction
+	5,  // 71: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
+	9,  // 72: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
+	11, // 73: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
+	13, // 74: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
+	15, // 75: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
+	17, // 76: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
+	19, // 77: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
+	21, // 78: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
+	23, // 79: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
+	25, // 80: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
+	27, // 81: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
+	29, // 82: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
+	31, // 83: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
+	33, // 84: hawser.v1.Transactions.ListUndone:input_type -> hawser.v1.ListUndoneRequest
+	36, // 85: hawser.v1.Transactions.AcknowledgeUndo:input_type -> hawser.v1.AcknowledgeUndoRequest
+	38, // 86: hawser.v1.Transactions.PermitCommit:input_type -> hawser.v1.PermitCommitRequest
+	8,  // 87: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
+	10, // 88: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
+	12, // 89: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
+	14, // 90: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
+	16, // 91: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
+	18, // 92: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
+	20, // 93: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
+	22, // 94: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
+	24, // 95: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
+	26, // 96: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
+	28, // 97: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
+	30, // 98: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
+	32, // 99: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
+	34, // 100: hawser.v1.Transactions.ListUndone:output_type -> hawser.v1.ListUndoneResponse
+	37, // 101: hawser.v1.Transactions.AcknowledgeUndo:output_type -> hawser.v1.AcknowledgeUndoResponse
+	39, // 102: hawser.v1.Transactions.PermitCommit:output_type -> hawser.v1.PermitCommitResponse
+	87, // [87:103] is the sub-list for method output_type
+	71, // [71:87] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_transaction_proto_init() }
@@ -3170,7 +3301,7 @@ func file_hawser_v1_transaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_transaction_proto_rawDesc), len(file_hawser_v1_transaction_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
