@@ -30,7 +30,7 @@ func CheckStore(t *testing.T, m *Machine) {
 		t: t, v: v, agents: map[hawser.AgentID]table.AgentRecord{}, graves: map[hawser.AgentID][]table.AgentRecord{}, chains: map[hawser.AgentID][]*table.VersionRecord{}, segments: map[uint64]*storedSegment{},
 		contents: map[table.Place]record.Content{}, uploads: map[[16]byte]storedUpload{}, parts: map[[16]byte]map[uint32][]byte{}, derived: map[string]bool{},
 		garbage: map[hawser.AgentID]bool{}, leases: map[hawser.LeaseID]claim.LeaseRecord{}, resources: map[hawser.Resource]claim.ResourceRecord{},
-		txn: newTxnChecker(), effects: newEffectChecker(), message: newMessageChecker(),
+		txn: newTxnChecker(), effects: newEffectChecker(), message: newMessageChecker(), steps: newStepChecker(),
 		held: map[hawser.LeaseID]map[hawser.Resource]claim.HoldRecord{}, waiters: map[hawser.Resource][]claim.WaiterRecord{},
 		cuts: map[string]uint64{}, countedCuts: map[string]uint64{}, inCuts: map[hawser.VersionRef]uint64{},
 	}
@@ -39,6 +39,7 @@ func CheckStore(t *testing.T, m *Machine) {
 	k.checkSegments()
 	k.checkUploads()
 	k.checkCoordination()
+	k.checkSteps()
 	k.checkTxns()
 	k.checkTxnLogs()
 	k.checkMessages()
@@ -141,6 +142,7 @@ type checker struct {
 	waiters   map[hawser.Resource][]claim.WaiterRecord
 	txn       txnChecker
 	message   messageChecker
+	steps     stepChecker
 	// cuts is the actual number of cuts per namespace, and countedCuts is the stored counter.
 	// inCuts counts the cuts that contain each version.
 	cuts, countedCuts map[string]uint64
@@ -249,6 +251,8 @@ func (k *checker) value(key, value []byte) (err error) {
 	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert check these keys
 	case key[0] == table.PrefixDueIndex || key[0] == table.PrefixServed: // TestQueues_MatchRecomputation checks these keys
 	case key[0] == table.PrefixStream || key[0] == table.PrefixStreamUsage: // the TestStreams_ tests check these keys
+	case key[0] == table.PrefixStep:
+		return k.steps.value(key, value)
 	case key[0] == table.PrefixJournal:
 		return k.effects.value(key, value)
 	default:
@@ -287,6 +291,7 @@ func (k *checker) cut(key, value []byte) error {
 		f.String(&of.Agent.Name)
 		f.Uint(&of.Number)
 		k.inCuts[of]++
+		k.steps.cuts[stepList{of.Agent, asked.made}] = true
 	}
 	if f.Bad() || asked.name != name {
 		return table.ErrMalformed

@@ -138,7 +138,7 @@ var routes = []route{
 
 	on("POST", "/v1/transactions", "Transact", http.StatusOK, "Begin a transaction across agents, and wait for the decision", (*Server).transact,
 		hawser.CodeNotFound, hawser.CodeTxnAborted, hawser.CodeRequestExpired, hawser.CodeRequestMismatch, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge,
-		hawser.CodeTxnUndone, hawser.CodeTxnLocked, hawser.CodeStorageFull, hawser.CodeUnimplemented),
+		hawser.CodeTxnUndone, hawser.CodeTxnLocked, hawser.CodeStorageFull, hawser.CodeUnimplemented, hawser.CodeConflict, hawser.CodeFenced, hawser.CodeWrongGeneration),
 	on("GET", "/v1/transactions", "ListTransactions", http.StatusOK, "List transactions", (*Server).txns, hawser.CodeWrongGeneration),
 	on("GET", "/v1/transactions/{id}", "ShowTransaction", http.StatusOK, "Show a transaction, and optionally wait for its decision", (*Server).showTxn, hawser.CodeNotFound),
 	on("POST", "/v1/transactions/{id}", "Resolve", http.StatusOK, "Acknowledge a decision on behalf of an agent that is gone", (*Server).resolveTxn,
