@@ -63,11 +63,11 @@ func (c *Client) Export(ctx context.Context, namespace, prefix string, start fun
 }
 
 // ExportAll is like [Client.Export], but also streams the agents' pending work if the node supports
-// that: unconsumed messages and effects and, for whole namespaces, sender sessions, transactions,
-// cuts and transaction logs. Only ExportAll names the transaction of each version, and records
-// whether each agent is fenced.
+// that: unconsumed messages, effects and step commits and, for whole namespaces, sender sessions,
+// transactions, cuts and transaction logs. Only ExportAll names the transaction of each version, and
+// records whether each agent is fenced and from which cluster id the idempotency keys are derived.
 func (c *Client) ExportAll(ctx context.Context, namespace, prefix string, start func(ExportStart) error, items func([][]byte) error, opts ...ReadOption) error {
-	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix, Work: true, TransactionLog: true, Fences: true}, start, items, opts)
+	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix, Work: true, TransactionLog: true, Fences: true, Steps: true}, start, items, opts)
 }
 
 // OnExportProgress makes an export call f for each message from the node. While the node prepares a long
@@ -135,6 +135,11 @@ type ImportStart struct {
 	// cluster serves clients. To complete the import, call Import again without Hold, and with only the
 	// tokens and rules as its items.
 	Hold bool
+	// Cluster is the id of the cluster that wrote the archive, or zero if it is unknown.
+	Cluster [16]byte
+	// KeepKeys gives effects the idempotency keys of that cluster as soon as the import is complete. Set
+	// it if [Client.Continue] will follow.
+	KeepKeys bool
 }
 
 // Imported counts the agents and versions that an import created.
@@ -198,7 +203,7 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 // digits, as in [Status].ClusterID. Clients of the other cluster, which would otherwise avoid this
 // one, then switch to it permanently. Continue fails with hawser.ErrRefused unless this cluster was
 // restored with [Client.Import], or if it already replaces a different cluster. Continue is
-// idempotent.
+// idempotent. Effects that begin afterwards get the idempotency keys of the archive's cluster.
 func (c *Client) Continue(ctx context.Context, cluster string) error {
 	id, err := wire.ParseCluster(cluster)
 	if err != nil {
@@ -250,7 +255,7 @@ func (i *importStream) run(start ImportStart, items iter.Seq2[[]byte, error]) (*
 		batch, size = batch[:0], 0
 	}
 	i.ended = true
-	end := &hawserv1.ImportEnd{Agents: start.Agents, Versions: start.Versions, Hold: start.Hold}
+	end := &hawserv1.ImportEnd{Agents: start.Agents, Versions: start.Versions, Hold: start.Hold, ClusterId: start.Cluster[:], KeepKeys: start.KeepKeys}
 	if err := i.send(&hawserv1.ImportRequest{Items: batch, End: end}); err != nil {
 		return nil, err
 	}

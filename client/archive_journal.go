@@ -30,6 +30,10 @@ type ArchivedJournal struct {
 	LastMessage uint64
 	// Effects yields the effects. Of two effects with the same id, the first counts.
 	Effects iter.Seq2[ArchivedEffect, error]
+	// StepCommits holds the encoded step commits of the archive that belong to the version, at most 128 KiB
+	// in total. The save gives them to the agent, which must have its archived name. They need feature
+	// level 11.
+	StepCommits [][]byte
 }
 
 // ArchivedEffect is an effect with its result.
@@ -63,6 +67,7 @@ func (a *Agent) RestoreJournal(ctx context.Context, j ArchivedJournal) (SaveOpti
 		}
 		from = &hawserv1.RestoredFrom{Version: j.Version, Journal: resp.GetJournal()}
 	}
+	from.StepCommits = j.StepCommits
 	return saveOption(func(o *saveOptions) { o.restored = from }), nil
 }
 

@@ -246,7 +246,7 @@ func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access
 	position, positionErr := view.Position()
 	return snapshot.Header{
 		ClusterID: info.ClusterID, Continues: info.Continues, Generation: info.Generation, Revision: info.Revision, CreatedAt: at,
-		Work: view.HasWork(), Access: !access.IsZero(), Position: position, TxnLog: view.HasTxnLog(), Fences: view.HasFences(),
+		Work: view.HasWork(), Access: !access.IsZero(), Position: position, TxnLog: view.HasTxnLog(), Fences: view.HasFences(), Steps: view.HasSteps(),
 	}, access, errors.Join(err, positionErr)
 }
 

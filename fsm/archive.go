@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// ExportWork yields the work items of an archive: the messages and effects of the selected agents.
-// If prefix is empty, it also yields sessions, transactions, cuts and transaction logs. Agents are
+// ExportWork yields the work items of an archive: the messages, effects and step commits of the selected
+// agents. If prefix is empty, it also yields sessions, transactions, cuts and transaction logs. Agents are
 // selected as in [history.View.Export]. ExportWork stops at the first error from yield and returns
 // that error. yield must not retain or modify the items.
 func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield func(snapshot.Item) error) error {
@@ -38,8 +38,11 @@ func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield
 	if err := c.Inboxes.Export(s, emit); err != nil {
 		return err
 	}
-	if err := c.Journals.Export(s, emit); err != nil || s.Below != "" {
+	if err := c.Journals.Export(s, emit); err != nil {
 		return err
+	}
+	if s.Below != "" {
+		return c.Steps.Export(s, emit)
 	}
 	if err := c.Txns.Export(namespace, emit); err != nil {
 		return err
@@ -48,6 +51,9 @@ func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield
 		return err
 	}
 	if err := c.Inboxes.ExportKept(s, emit); err != nil {
+		return err
+	}
+	if err := c.Steps.Export(s, emit); err != nil {
 		return err
 	}
 	return txnlog.Archive{Tx: c.Tx}.Export(namespace, emit)
@@ -129,6 +135,8 @@ func (m importer) importItem(item snapshot.Item, w *history.Work) (refusal, err 
 		if refusal = w.CheckTimes(item.Decided); refusal == nil {
 			refusal, err = m.ImportDecision(item)
 		}
+	case *snapshot.StepCommit:
+		refusal, err = m.Steps.Import(item)
 	default:
 		refusal = fmt.Errorf("a %T is no work of agents", item)
 	}
@@ -154,6 +162,8 @@ func newestRevision(item snapshot.Item) uint64 {
 		return newestRevision(&item.Transaction)
 	case *snapshot.TxnRollback:
 		return item.Revision
+	case *snapshot.StepCommit: // a partial restore may have brought the commit itself from another cluster
+		return item.Cut
 	case *snapshot.Cut:
 		newest := item.Revision
 		for i := range item.Rollbacks {

@@ -131,6 +131,10 @@ func checkOthers(t *testing.T, a, less *snapshot.Archive, gone func(hawser.Agent
 			if gone(item.Agent) {
 				t.Errorf("a kept message of %s is still there", item.Agent)
 			}
+		case *snapshot.StepCommit:
+			if gone(item.Agent) {
+				t.Errorf("a step commit of %s is still there", item.Agent)
+			}
 		case *snapshot.Journal:
 			if !item.Owner.IsZero() && gone(item.Owner) {
 				t.Errorf("the journal of %s is still there", item.Owner)

@@ -103,7 +103,7 @@ func (c *Changes) Header(at time.Time) increment.Header {
 	info := c.v.Info()
 	return increment.Header{
 		ClusterID: info.ClusterID, Continues: info.Continues, Generation: info.Generation, Revision: info.Revision, CreatedAt: at, From: c.From, To: c.To,
-		TxnLog: c.v.HasTxnLog(), Fences: c.v.HasFences(),
+		TxnLog: c.v.HasTxnLog(), Fences: c.v.HasFences(), Steps: c.v.HasSteps(),
 	}
 }
 
@@ -164,6 +164,8 @@ func (c *Changes) export(ctx context.Context, put increment.Put) error {
 			err = eachKey(keys, emit, txnlog.Archive{Tx: cuts.Tx}.ExportChanged)
 		case table.PrefixKept:
 			err = eachKey(keys, emit, cuts.Inboxes.ExportChangedKept)
+		case table.PrefixStep:
+			err = eachKey(keys, emit, cuts.Steps.ExportChanged)
 		case table.PrefixCut:
 			err = eachKey(keys, emit, cuts.ExportChanged)
 		case table.AccessKey()[0]:

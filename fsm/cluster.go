@@ -4,6 +4,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -106,12 +107,16 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if err := finishRecovery(tx); err != nil {
 		return table.Result{}, err
 	}
+	if err := adoptOrigin(tx); err != nil {
+		return table.Result{}, err
+	}
 	return tx.Result(), audit.AddFacts(tx, audit.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
 }
 
 // Continue declares that a cluster restored from an archive replaces another cluster. Responses
 // then name the replaced cluster, and its clients switch to this one. The command is idempotent. It
-// cannot be undone, because clients may already have switched.
+// cannot be undone, because clients may already have switched. From [table.Level11] on, the cluster
+// also inherits the idempotency keys of the archive.
 type Continue struct {
 	Cluster [16]byte
 }
@@ -130,7 +135,7 @@ func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
 	refuse := func(code hawser.Code, format string, args ...any) (table.Result, error) {
 		return c.Refuse(hawser.Errorf(code, "continue", fmt.Sprintf("%x", t.Cluster), format, args...))
 	}
-	imported, err := c.Imported()
+	origin, imported, err := c.Imported()
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -148,12 +153,16 @@ func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
 	if c.State.Continues = t.Cluster; c.State.Level >= table.Level5 {
 		c.State.Continued = c.State.Time
 	}
+	if c.State.Level >= table.Level11 {
+		c.State.Origin = cmp.Or(origin, t.Cluster)
+	}
 	return c.Result(), nil
 }
 
 // Succeed assigns the state to a new cluster that replaces the old cluster, so that clients switch
 // as they do after [Continue]. All data is kept, but anything bound to a generation, such as a
-// claim, ends. Retention is paused as after a restore, once the new cluster has a leader and is at
+// claim, ends. The new cluster inherits the idempotency keys once it is at [table.Level11].
+// Retention is paused as after a restore, once the new cluster has a leader and is at
 // [table.Level5]. Succeed writes directly, without a log entry. Call it only on a copy of the state
 // on which Raft is not running.
 func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
@@ -171,6 +180,10 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 	case cluster == none || cluster == next.Cluster || generation <= next.Generation:
 		return errors.New("the new cluster needs a different id and a higher generation")
 	}
+	origin := next.KeyOrigin()
+	if next.Level >= table.Level11 {
+		next.Origin = origin
+	}
 	next.Continues, next.Cluster, next.Generation = next.Cluster, cluster, generation
 	next.Level = max(next.Level, table.Level2) // the field Continues needs feature level 2, which all nodes of the new cluster support
 	s, err := m.acquire()
@@ -178,7 +191,14 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 		return err
 	}
 	defer m.releaseOrLog(s)
+	_, isOriginPending, err := s.db.Get([]byte(originKey))
+	if err != nil {
+		return err
+	}
 	batch := s.db.NewBatch()
+	if next.Level < table.Level11 && !isOriginPending {
+		batch.Set([]byte(originKey), origin[:])
+	}
 	p.put(batch, before)
 	batch.Set([]byte(recoveredKey), []byte{table.StoredFormat})
 	if err := batch.Commit(); err != nil {
@@ -205,4 +225,25 @@ func finishRecovery(tx *table.Tx) error {
 		history.MarkRestored(&tx.State)
 	}
 	return err
+}
+
+// originKey holds the origin of the idempotency keys of a state that [Machine.Succeed] has assigned to a
+// new cluster below [table.Level11], where [table.State] cannot store it. Earlier releases ignore the key.
+const originKey = "morigin"
+
+// adoptOrigin moves the value of originKey into the state, if the feature level allows it.
+func adoptOrigin(tx *table.Tx) error {
+	if tx.State.Level < table.Level11 {
+		return nil
+	}
+	origin, err := tx.Get([]byte(originKey))
+	if err != nil || origin == nil {
+		return err
+	}
+	if len(origin) != len(tx.State.Origin) {
+		return table.Damaged("origin of the idempotency keys", table.ErrMalformed)
+	}
+	tx.State.Origin = [16]byte(origin)
+	tx.Drop([]byte(originKey))
+	return nil
 }

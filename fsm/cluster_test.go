@@ -5,14 +5,18 @@ package fsm_test
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/increment"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // Only a cluster restored from an archive can replace another cluster. It can replace at most one
@@ -85,6 +89,107 @@ func TestSucceed_PausesRetention(t *testing.T) {
 		i.must(&history.ResumeRetention{})
 		i.must(leader)
 		check("after it was resumed", time.Time{})
+		fsm.CheckStore(t, i.m)
+	}
+}
+
+// newCluster returns an empty machine whose cluster ID begins with id.
+func newCluster(t *testing.T, id byte, level uint32) *importer {
+	t.Helper()
+	i := newImporter(t, 1e18)
+	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{id}, Generation: 1})
+	i.must(&fsm.RaiseLevel{Level: level})
+	return i
+}
+
+// restoreCluster returns a new cluster that has imported a.
+func restoreCluster(t *testing.T, id byte, a *snapshot.Archive, keepsKeys bool) *importer {
+	t.Helper()
+	i, h, items := newCluster(t, id, fsm.MaxLevel), a.Header(), collected(a.Encoded())
+	i.must(&history.ImportStart{Archive: i.name, Generation: uint64(h.Generation), Revision: uint64(h.Revision)})
+	i.fill(rand.New(rand.NewPCG(1, 2)), items)
+	end := i.end(items)
+	end.Source, end.KeepsKeys = h.ClusterID, keepsKeys
+	i.must(end)
+	fsm.CheckStore(t, i.m)
+	return i
+}
+
+// newKey returns the idempotency key of an effect that no journal contains.
+func (i *importer) newKey() string {
+	i.t.Helper()
+	id, v := agentID("shop"), must(i.m.View())
+	defer v.Close()
+	seen := must(v.Tx().Agent(id)).Head
+	save := newSave(id, "open", fmt.Sprint("save ", seen))
+	save.Request.Seen = seen
+	number := i.must(save).Version.Number
+	key := i.must(&effect.BeginEffect{Agent: id, ID: "pay", Nonce: nonce("pay"), Policy: hawser.OnUnknownRetry}).Effect.Key
+	i.must(&history.Delete{Agent: id, Request: history.Request{Nonce: nonce(fmt.Sprint("delete ", number)), Seen: number}})
+	return key
+}
+
+// Claim: an effect has the same key after an upgrade, and in each cluster of a series of restores and
+// recoveries that begins at any level. A copy has its own keys, and passes them on.
+func TestKeys_SurviveReplacements(t *testing.T) {
+	const want = "hawser-89027a31bea047b959ef4760a9a396da" // the key of release 0.9.0
+	for _, level := range []uint32{table.Level4, table.Level10, table.Level11} {
+		check := func(when string, i *importer, want string) {
+			t.Helper()
+			if got := i.newKey(); got != want {
+				t.Errorf("from level %d, %s: key %s, want %s", level, when, got, want)
+			}
+		}
+		first := newCluster(t, 1, level)
+		check("at first", first, want)
+		a := fullBackup(t, first.m)
+		first.must(&fsm.RaiseLevel{Level: fsm.MaxLevel})
+		check("after the upgrade", first, want)
+
+		second := restoreCluster(t, 2, a, true)
+		check("before Continue", second, want)
+		base := fullBackup(t, second.m)
+		second.must(&fsm.Continue{Cluster: [16]byte{7}}) // a cluster that was lost before its first backup
+		check("after Continue", second, want)
+
+		chain := replayed(t, base, [][]byte{incrementSince(t, second.m, base.Header().Position)}, increment.Selection{})
+		third := restoreCluster(t, 3, chain, true)
+		check("after a restore of increments", third, want)
+		if err := third.m.Succeed([16]byte{4}, 1<<31); err != nil {
+			t.Fatal(err)
+		}
+		check("after a recovery", third, want)
+		check("after a restore of the recovered cluster", restoreCluster(t, 5, fullBackup(t, third.m), true), want)
+
+		copied := restoreCluster(t, 6, a, false)
+		own := copied.newKey()
+		if own == want {
+			t.Errorf("from level %d: a copy has the key of its source", level)
+		}
+		base = fullBackup(t, copied.m)
+		check("after a restore of a copy", restoreCluster(t, 8, base, true), own)
+		copied.must(&fsm.Continue{Cluster: [16]byte{7}})
+		check("after a late Continue", copied, want)
+		if incrementSince(t, copied.m, base.Header().Position) != nil {
+			t.Errorf("from level %d: an increment continues an archive with other keys", level)
+		}
+	}
+}
+
+// Claim: data of an earlier level keeps its keys through recoveries, once the level has risen.
+func TestSucceed_KeepsKeysOfEarlierLevels(t *testing.T) {
+	for _, level := range []uint32{table.Level1, table.Level10} {
+		i := newCluster(t, 1, level)
+		want := i.newKey()
+		for id := byte(2); id <= 3; id++ {
+			if err := i.m.Succeed([16]byte{id}, uint64(id)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		i.must(&fsm.RaiseLevel{Level: fsm.MaxLevel})
+		if got := i.newKey(); got != want {
+			t.Errorf("from level %d: key %s, want %s", level, got, want)
+		}
 		fsm.CheckStore(t, i.m)
 	}
 }

@@ -73,6 +73,7 @@ var (
 		&history.ImportItems{Archive: hawser.Hash{5}, Sequence: 300, Items: [][]byte{{1, 2}, {}, {3}}},
 		&ImportWork{Archive: hawser.Hash{5}, Sequence: 300, Items: [][]byte{{1, 2}, {}, {3}}},
 		&history.ImportEnd{Archive: hawser.Hash{5}, Agents: 300, Versions: 4},
+		&history.ImportEnd{Archive: hawser.Hash{5}, Source: [16]byte{8}, KeepsKeys: true},
 		&history.ImportAbort{Archive: hawser.Hash{5}},
 		&TrimEvents{Before: 1 << 40},
 		&claim.OpenLease{Lease: sampleLease, Instance: "i", TTL: time.Second, Generation: 300},
@@ -150,6 +151,7 @@ var (
 		},
 		&history.Save{Agent: sampleSave.Agent, Tags: &table.Tags{List: []string{"a", "b"}, Order: 7}, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, IfMissing: []string{"a", "b/c"}, Content: sampleSave.Content},
+		&history.Save{Agent: sampleSave.Agent, Restored: &history.RestoredFrom{Version: 3}, Commits: [][]byte{{1, 2}}, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, IfUnowned: true, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, Fence: 300, EndLease: sampleLease, Content: sampleSave.Content},
 		&alert.Set{

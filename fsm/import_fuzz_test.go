@@ -178,7 +178,7 @@ func testMangled(t *testing.T, seed uint64) {
 	}
 }
 
-// FuzzImportWork corrupts the archive items for messages, effects, transactions and cuts, in the
+// FuzzImportWork corrupts the archive items for messages, effects, transactions, cuts and steps, in the
 // way that FuzzImport corrupts the items of agents. Rejected items must leave no data behind after
 // an abort, and accepted items must be restored with consistent counters. The machine never panics
 // or stops, even when the agents are deleted afterwards.
@@ -188,45 +188,51 @@ func FuzzImportWork(f *testing.F) {
 	f.Add([]byte{0, 4, 0, 0, 1, 8, 8, 0})
 	f.Add([]byte{2, 9, 10, 0, 4, 12, 0, 0})
 	f.Fuzz(func(t *testing.T, edits []byte) {
-		m := busy(t)
-		agents, work := archived(t, m, "", ""), exportedWork(t, m, "", "")
-		if len(edits) > 0 {
-			work = mangle(work, edits)
-		}
-		i := newImporter(t, m.Info().Time.UnixNano())
-		i.revision = uint64(m.Info().Revision)
-		i.must(&fsm.RaiseLevel{Level: table.Level2})
-		i.start()
-		i.must(&history.ImportAbort{})
-		empty, err := i.m.Digest(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		i.must(&history.ImportStart{Archive: i.name, Generation: 77, Revision: i.revision})
-		i.fill(rand.New(rand.NewPCG(1, 2)), agents)
-		var res table.Result
-		for n, item := range work {
-			if res = i.apply(&fsm.ImportWork{Archive: i.name, Sequence: uint64(len(agents) + n), Items: [][]byte{item}})[0]; res.Err != nil {
-				break
-			}
-		}
-		if res.Err == nil {
-			res = i.apply(i.end(agents))[0]
-		}
-		if res.Err != nil {
-			if !errors.Is(res.Err, hawser.ErrCorrupt) || len(edits) == 0 {
-				t.Fatalf("refused with %v", res.Err)
-			}
-			i.must(&history.ImportAbort{})
-			if got, err := i.m.Digest(t.Context()); err != nil || got != empty {
-				t.Fatalf("after the abort: %s, %v, empty is %s", got, err, empty)
-			}
-			return
-		}
-		fsm.CheckStore(t, i.m)
-		for _, name := range []string{"a", "b", "c", "fork"} {
-			i.apply(&cut.DeleteCut{Cut: agentID("cut"), Revision: 1}, &history.Delete{Agent: agentID(name), Request: history.Request{Nonce: nonce(name), Seen: 1}})
-		}
-		fsm.CheckStore(t, i.m)
+		tryImportWork(t, busy(t), edits)
+		tryImportWork(t, withStepCommits(t).m, edits)
 	})
+}
+
+// tryImportWork imports the agents of m, and its work items with the given edits.
+func tryImportWork(t *testing.T, m *fsm.Machine, edits []byte) {
+	t.Helper()
+	agents, work := archived(t, m, "", ""), exportedWork(t, m, "", "")
+	if len(edits) > 0 {
+		work = mangle(work, edits)
+	}
+	i := newImporter(t, m.Info().Time.UnixNano())
+	i.revision = uint64(m.Info().Revision)
+	i.must(&fsm.RaiseLevel{Level: m.Info().Level})
+	i.start()
+	i.must(&history.ImportAbort{})
+	empty, err := i.m.Digest(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	i.must(&history.ImportStart{Archive: i.name, Generation: 77, Revision: i.revision})
+	i.fill(rand.New(rand.NewPCG(1, 2)), agents)
+	var res table.Result
+	for n, item := range work {
+		if res = i.apply(&fsm.ImportWork{Archive: i.name, Sequence: uint64(len(agents) + n), Items: [][]byte{item}})[0]; res.Err != nil {
+			break
+		}
+	}
+	if res.Err == nil {
+		res = i.apply(i.end(agents))[0]
+	}
+	if res.Err != nil {
+		if !errors.Is(res.Err, hawser.ErrCorrupt) || len(edits) == 0 {
+			t.Fatalf("refused with %v", res.Err)
+		}
+		i.must(&history.ImportAbort{})
+		if got, err := i.m.Digest(t.Context()); err != nil || got != empty {
+			t.Fatalf("after the abort: %s, %v, empty is %s", got, err, empty)
+		}
+		return
+	}
+	fsm.CheckStore(t, i.m)
+	for _, name := range []string{"a", "b", "c", "fork"} {
+		i.apply(&cut.DeleteCut{Cut: agentID("cut"), Revision: 1}, &history.Delete{Agent: agentID(name), Request: history.Request{Nonce: nonce(name), Seen: 1}})
+	}
+	fsm.CheckStore(t, i.m)
 }

@@ -24,7 +24,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// archived returns the encoded items of a machine's export.
+// archived returns the encoded items of a machine's export, without the origin of its idempotency keys,
+// which differs in a restored copy.
 func archived(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][]byte) {
 	t.Helper()
 	v, err := m.View()
@@ -33,6 +34,9 @@ func archived(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][
 	}
 	defer v.Close()
 	if err := v.Export(t.Context(), namespace, prefix, func(item snapshot.Item) error {
+		if marker, ok := item.(*snapshot.TxnLogMarker); ok {
+			marker.Origin = [16]byte{}
+		}
 		encoded := snapshot.AppendItem(nil, item)
 		if _, err := snapshot.ParseItem(encoded); err != nil {
 			t.Fatalf("exports %+v: %v", item, err)

@@ -22,7 +22,7 @@ import (
 // everyKind returns a small archive with items of every kind that a summary counts.
 func everyKind(t *testing.T) []byte {
 	t.Helper()
-	items := []Item{&Token{ID: [8]byte{1}, SHA256: hawser.Hash{1}, Identity: "a"}, &Rule{Identity: "a", Role: 1}, &TxnLogMarker{}}
+	items := []Item{&Token{ID: [8]byte{1}, SHA256: hawser.Hash{1}, Identity: "a"}, &Rule{Identity: "a", Role: 1}, stepItems()[0]}
 	for _, item := range newSample().items {
 		if a, ok := item.(*Agent); ok && a.ID.Name == "crewman" { // the remaining agents are large
 			break
@@ -36,7 +36,7 @@ func everyKind(t *testing.T) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, item := range slices.Concat(items, workItems(), keptItems(), txnLogItems()[7:]) {
+	for _, item := range slices.Concat(items, workItems(), keptItems(), stepItems()[7:], txnLogItems()[7:]) {
 		err = errors.Join(err, w.Append(item))
 	}
 	if err := errors.Join(err, w.Close()); err != nil {

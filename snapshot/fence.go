@@ -19,7 +19,8 @@ func NeedsFences(item Item) bool {
 	return false
 }
 
-// WithoutFences returns item as format 5 contains it. It does not modify item.
+// WithoutFences returns item as format 5 contains it, or nil if that format omits it. It does not modify
+// item.
 func WithoutFences(item Item) Item {
 	switch item := item.(type) {
 	case *TxnLogMarker:
@@ -37,7 +38,7 @@ func WithoutFences(item Item) Item {
 		older.Undo = TxnUndo{}
 		return &older
 	}
-	return item
+	return WithoutSteps(item)
 }
 
 // FloorAbove returns the floor that replaces agent a when a purge removes it from a backup with

@@ -33,14 +33,7 @@ func TestFences_Golden(t *testing.T) {
 	}
 	for _, file := range [][]byte{written, golden} {
 		a := open(t, file)
-		var got []Item
-		for encoded, err := range a.Encoded() {
-			item, parseErr := ParseItem(encoded)
-			if err := errors.Join(err, parseErr); err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, item)
-		}
+		got := parsedItems(t, a)
 		if !reflect.DeepEqual(got, fenceItems()) {
 			t.Errorf("read %+v, want %+v", got, fenceItems())
 		}

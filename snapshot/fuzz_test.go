@@ -19,6 +19,7 @@ func expected(err error) bool {
 // An accepted header encodes to the same bytes.
 func FuzzHeader(f *testing.F) {
 	f.Add(encodeHeader(testHeader))
+	f.Add(encodeHeader(Header{Work: true, TxnLog: true, Fences: true, Steps: true}))
 	f.Add(encodeHeader(Header{Namespace: "a", Prefix: "b/c"}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, n, err := readHeader(bytes.NewReader(b), int64(len(b)))
@@ -143,6 +144,11 @@ func FuzzArchive(f *testing.F) {
 	f.Add(file, 0, byte(0))
 	f.Add(file, 100, byte(1))
 	f.Add(file[:len(file)/2], 0, byte(0))
+	withSteps, err := writeWork(stepItems())
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(withSteps, 0, byte(0))
 	f.Fuzz(func(t *testing.T, b []byte, at int, change byte) {
 		if len(b) > 0 {
 			b = bytes.Clone(b)

@@ -15,13 +15,14 @@ import (
 
 // Format is the number of the first archive format. An archive has format 2 if its [Header] has
 // Work set, format 3 if it has Access set, format 4 if it has Extended set, format 5 if it has
-// TxnLog set, and format 6 if it has Fences set. This package reads and writes all six.
+// TxnLog set, format 6 if it has Fences set, and format 7 if it has Steps set. This package reads and
+// writes all seven.
 const Format = 1
 
 // workFormat adds work items to the first format, and accessFormat also adds tokens and rules.
 // extendedFormat adds the retention rule for finished agents, and txnLogFormat the transaction logs.
-// fenceFormat records whether each agent is fenced.
-const workFormat, accessFormat, extendedFormat, txnLogFormat, fenceFormat = 2, 3, 4, 5, 6
+// fenceFormat records whether each agent is fenced, and stepFormat adds the step commits.
+const workFormat, accessFormat, extendedFormat, txnLogFormat, fenceFormat, stepFormat = 2, 3, 4, 5, 6, 7
 
 // IncrementFormat is the format number of an increment: a file that contains only the changes since
 // another backup. [Open] rejects an increment.
@@ -32,6 +33,9 @@ const TxnLogIncrementFormat = 102
 
 // FenceIncrementFormat is the format number of an increment that continues an archive of format 6.
 const FenceIncrementFormat = 103
+
+// StepIncrementFormat is the format number of an increment that continues an archive of format 7.
+const StepIncrementFormat = 104
 
 // From format 4 on, these flags replace the format number as the source of Header.Work and Header.Access.
 // From format 5 on, the same applies to Header.Extended.
@@ -81,6 +85,9 @@ type Header struct {
 	// Fences indicates that each [Agent] records whether it is fenced. It implies TxnLog. A [Writer]
 	// copies it from the [TxnLogMarker].
 	Fences bool
+	// Steps indicates that the archive holds the step commits and the origin of the idempotency keys. It
+	// implies Fences. A [Writer] copies it from the [TxnLogMarker].
+	Steps bool
 }
 
 // Position identifies a state of a cluster's data. Unlike the revision, it advances with every
@@ -118,6 +125,8 @@ func (h Header) Format() int { return int(h.format()) }
 
 func (h Header) format() uint16 {
 	switch {
+	case h.Steps:
+		return stepFormat
 	case h.Fences:
 		return fenceFormat
 	case h.TxnLog:
@@ -188,7 +197,7 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 	if len(b) < minHeader {
 		return Header{}, 0, corruptAt(int64(len(b)), "the file is truncated within its header")
 	}
-	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > fenceFormat {
+	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > stepFormat {
 		return Header{}, 0, newerFormat(format)
 	}
 	length := binary.BigEndian.Uint32(b[12:])
@@ -203,12 +212,12 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 func HasSignature(b []byte) bool { return bytes.HasPrefix(b, []byte(magic)) }
 
 func newerFormat(format uint16) error {
-	if format >= IncrementFormat && format <= FenceIncrementFormat {
+	if format >= IncrementFormat && format <= StepIncrementFormat {
 		return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
 			"the file is an increment; it can be read only under its original name, in the same location as its full archive")
 	}
 	return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
-		"the archive has format %d, but this program supports formats up to %d; use a newer hawser", format, fenceFormat)
+		"the archive has format %d, but this program supports formats up to %d; use a newer hawser", format, stepFormat)
 }
 
 // parseHeader decodes the header that b holds in full.
@@ -221,6 +230,7 @@ func parseHeader(b []byte) (Header, error) {
 	h := Header{Work: format >= workFormat, Access: format >= accessFormat}
 	if format >= extendedFormat {
 		h = Header{Work: flags&flagWork != 0, Access: flags&flagAccess != 0, TxnLog: format >= txnLogFormat, Fences: format >= fenceFormat}
+		h.Steps = format >= stepFormat
 		h.Extended = format == extendedFormat || flags&flagExtended != 0
 	}
 	if flags != h.flags() {
@@ -303,7 +313,7 @@ func parseTrailer(b []byte, header, size int64) (trailer, error) {
 		return trailer{}, corruptAt(at, "the trailer has checksum %08x, expected %08x", got, sum)
 	}
 	t := trailer{format: binary.BigEndian.Uint16(body)}
-	if t.format < Format || t.format > fenceFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
+	if t.format < Format || t.format > stepFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
 		return trailer{}, corruptAt(at, "the trailer has an unknown format")
 	}
 	for i, field := range []*int64{&t.agents, &t.table, &t.index, &t.summary, &t.size} {

@@ -375,11 +375,11 @@ func TestHostile_OtherFormats(t *testing.T) {
 		t.Error(err)
 	}
 	newer := bytes.Clone(file)
-	newer[9] = 7
+	newer[9] = 8
 	n := binary.BigEndian.Uint32(newer[12:])
 	binary.BigEndian.PutUint32(newer[n-4:], record.Checksum(newer[:n-4]))
 	_, err := Open(bytes.NewReader(newer), int64(len(newer)))
-	if !errors.Is(err, hawser.ErrUnimplemented) || !strings.Contains(err.Error(), "format 7") {
+	if !errors.Is(err, hawser.ErrUnimplemented) || !strings.Contains(err.Error(), "format 8") {
 		t.Error(err)
 	}
 }

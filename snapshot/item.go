@@ -58,6 +58,8 @@ const (
 	// The following types hold the messages of cuts. They were added in format 5.
 	typeKeptInboxes
 	typeKeptMessage
+	// The following type was added in format 7.
+	typeStepCommit
 )
 
 // MaxItem is the maximum size of an encoded item in bytes.
@@ -207,6 +209,8 @@ var itemTypes = map[itemType]struct {
 	typeDecision:     {"decision", func() Item { return new(Decision) }},
 	typeKeptInboxes:  {"kept inboxes", func() Item { return new(KeptInboxes) }},
 	typeKeptMessage:  {"kept message", func() Item { return new(KeptMessage) }},
+
+	typeStepCommit: {"step commit", func() Item { return new(StepCommit) }},
 }
 
 // String returns the name of the type.

@@ -150,7 +150,7 @@ func TestParseItem_RejectsInvalidItems(t *testing.T) {
 		"state":             {version(func(v *Version) { v.State = hawser.VersionGone })},
 		"number is":         {version(func(v *Version) { v.Number = 0 }), version(func(v *Version) { v.Parent = 1 })},
 		"type 0":            {rawItem{0}},
-		"newer":             {rawItem{byte(typeKeptMessage) + 1}, rawItem{255}},
+		"newer":             {rawItem{byte(typeStepCommit) + 1}, rawItem{255}},
 		"empty":             {rawItem{}},
 		"flag":              {rawItem(flipped(version(func(*Version) {}), 3, 32)), rawItem(flipped(&Segment{ID: 1}, 5, 2))},
 		"malformed number":  {rawItem{byte(typeFloor), 0x81, 0x00}},
@@ -195,7 +195,7 @@ func swappedLabels() []byte {
 
 // ParseItem never panics, and accepts only canonical encodings.
 func FuzzParseItem(f *testing.F) {
-	for _, item := range testItems() {
+	for _, item := range append(testItems(), stepItems()...) {
 		if encoded := AppendItem(nil, item); len(encoded) < 1000 {
 			f.Add(encoded)
 		}

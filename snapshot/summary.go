@@ -35,6 +35,8 @@ type Summary struct {
 	TxnLogs, Decisions, TxnRollbacks uint64
 	// KeptInboxes and KeptMessages count the items of these types.
 	KeptInboxes, KeptMessages uint64
+	// StepCommits counts the commits of running steps, and their copies in cuts.
+	StepCommits uint64
 
 	lateHeader
 }
@@ -54,7 +56,7 @@ func (s *Summary) numbers() map[uint64]*uint64 {
 		1: &s.Agents, 2: &s.Deleted, 3: &s.Versions, 4: &s.BadVersions, 9: &s.Segments, 10: &s.Contents,
 		11: &s.Policies, 12: &s.Floors, 13: &s.Transactions, 14: &s.Locks, 15: &s.Leases,
 		17: &s.Messages, 18: &s.Sessions, 19: &s.Effects, 20: &s.Cuts, 21: &s.Tokens, 22: &s.Rules,
-		28: &s.TxnLogs, 29: &s.TxnRollbacks, 30: &s.Decisions, 31: &s.KeptInboxes, 32: &s.KeptMessages,
+		28: &s.TxnLogs, 29: &s.TxnRollbacks, 30: &s.Decisions, 31: &s.KeptInboxes, 32: &s.KeptMessages, 33: &s.StepCommits,
 	}
 }
 
@@ -69,7 +71,7 @@ const (
 	tagOffset       = 25
 	tagOffsetTime   = 26
 	tagWithheld     = 27
-	tagLast         = 32
+	tagLast         = 33
 )
 
 func encodeSummary(s Summary) []byte {
@@ -218,6 +220,8 @@ func (s *Summary) addWork(item Item) {
 		s.TxnRollbacks++
 	case *Decision:
 		s.Decisions++
+	case *StepCommit:
+		s.StepCommits++
 	}
 }
 

@@ -69,6 +69,7 @@ var counters = []struct {
 	{"decisions", typeDecision, func(s *Summary) *uint64 { return &s.Decisions }},
 	{"kept inboxes", typeKeptInboxes, func(s *Summary) *uint64 { return &s.KeptInboxes }},
 	{"kept messages", typeKeptMessage, func(s *Summary) *uint64 { return &s.KeptMessages }},
+	{"step commits", typeStepCommit, func(s *Summary) *uint64 { return &s.StepCommits }},
 }
 
 // checkCounts returns an error that matches hawser.ErrCorrupt if a count in read differs from the

@@ -11,6 +11,12 @@ import "github.com/hawserdb/hawser"
 type TxnLogMarker struct {
 	// Fences declares that each [Agent] records whether it is fenced. It gives the archive format 6.
 	Fences bool
+	// Steps declares that the archive contains the step commits. It gives the archive format 7, and
+	// requires Fences.
+	Steps bool
+	// Origin is the cluster ID from which the idempotency keys of effects are derived. It requires Steps.
+	// The origin of an earlier format is [Header].ClusterID.
+	Origin [16]byte
 }
 
 // TxnLog holds the settings and the reach of a namespace's transaction log.
@@ -107,6 +113,9 @@ func (h Header) checkFormat(item Item) error {
 	if !h.Fences && NeedsFences(item) {
 		return corruptItem("this %s item requires archive format %d", item.itemType(), fenceFormat)
 	}
+	if !h.Steps && NeedsSteps(item) {
+		return corruptItem("this %s item requires archive format %d", item.itemType(), stepFormat)
+	}
 	return nil
 }
 
@@ -115,7 +124,20 @@ func (*TxnLog) itemType() itemType       { return typeTxnLog }
 func (*TxnRollback) itemType() itemType  { return typeTxnRollback }
 func (*Decision) itemType() itemType     { return typeDecision }
 
-func (m *TxnLogMarker) fields(f *fields) { f.trailingFlag(&m.Fences) }
+// stepsMarker begins the body of a marker of format 7. The origin follows it.
+const stepsMarker = 2
+
+func (m *TxnLogMarker) fields(f *fields) {
+	rest := f.Buffer()
+	setDecoded(f, &m.Steps, len(rest) == 1+len(m.Origin) && rest[0] == stepsMarker)
+	if !m.Steps {
+		f.trailingFlag(&m.Fences)
+		return
+	}
+	setDecoded(f, &m.Fences, true)
+	f.Byte(new(byte(stepsMarker)))
+	f.Raw(m.Origin[:])
+}
 
 func (l *TxnLog) fields(f *fields) {
 	f.names(&l.Namespace)

@@ -53,6 +53,18 @@ func writeWork(items []Item) ([]byte, error) {
 	return file.Bytes(), err
 }
 
+func parsedItems(t *testing.T, a *Archive) (items []Item) {
+	t.Helper()
+	for encoded, err := range a.Encoded() {
+		item, parseErr := ParseItem(encoded)
+		if err := errors.Join(err, parseErr); err != nil {
+			t.Fatal(err)
+		}
+		items = append(items, item)
+	}
+	return items
+}
+
 // Claim: a format 5 archive from an earlier build is still readable, and a purge keeps its log. A failure
 // is a bug; never regenerate the file.
 func TestTxnLog_Golden(t *testing.T) {
@@ -67,14 +79,7 @@ func TestTxnLog_Golden(t *testing.T) {
 	}
 	for _, file := range [][]byte{written, golden} {
 		a := open(t, file)
-		var got []Item
-		for encoded, err := range a.Encoded() {
-			item, parseErr := ParseItem(encoded)
-			if err := errors.Join(err, parseErr); err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, item)
-		}
+		got := parsedItems(t, a)
 		if !reflect.DeepEqual(got, txnLogItems()) {
 			t.Errorf("read %+v", got)
 		}

@@ -254,6 +254,8 @@ func CheckNames(item Item) error {
 		return CheckNames(&item.Message)
 	case *Decision:
 		return CheckNames(&item.Transaction)
+	case *StepCommit:
+		return cmp.Or(badName(checkAgent(item.Agent)), CheckNames(&item.Commit))
 	case *Cut:
 		for _, a := range item.Agents {
 			if err := checkAgent(hawser.AgentID{Namespace: item.Name.Namespace, Name: a.Name}); err != nil {

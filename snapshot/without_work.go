@@ -81,10 +81,13 @@ func (r *remover) work(ctx context.Context) error {
 	return r.endInboxes()
 }
 
-// isKeptOfGone reports whether item is a part of a removed agent's inbox that a cut keeps.
+// isKeptOfGone reports whether item is a removed agent's step commit, or a part of its inbox that a
+// cut keeps.
 func (r *remover) isKeptOfGone(item Item) bool {
 	switch item := item.(type) {
 	case *KeptInboxes:
+		return r.gone(item.Agent)
+	case *StepCommit:
 		return r.gone(item.Agent)
 	case *KeptMessage:
 		return r.gone(item.Agent)

@@ -157,11 +157,11 @@ func (*Transaction) itemType() itemType { return typeTransaction }
 func (*Cut) itemType() itemType         { return typeCut }
 
 // IsWork reports whether encoded is a work item: an item that describes messages, sessions,
-// effects, transactions, cuts or transaction logs.
+// effects, transactions, cuts, transaction logs or step commits.
 func IsWork(encoded []byte) bool {
 	return len(encoded) > 0 && itemType(encoded[0]).isWork()
 }
 
 func (t itemType) isWork() bool {
-	return t >= typeInbox && t <= typeCut || t >= typeTxnLog && t <= typeKeptMessage
+	return t >= typeInbox && t <= typeCut || t >= typeTxnLog && t <= typeStepCommit
 }

@@ -46,7 +46,7 @@ type Writer struct {
 // NewWriter returns a Writer that writes an archive with the given header to w. There is no need to
 // buffer w, which receives frames of up to 1 MiB. Errors match hawser.ErrInvalid.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
-	h.TxnLog, h.Fences = false, false // until the marker arrives
+	h.TxnLog, h.Fences, h.Steps = false, false, false // until the marker arrives
 	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, deps: newDependencyTracker(), header: h, trailer: trailer{format: h.format()}}
 	x.summary.lateHeader = lateHeader{h.Continues, h.Position, h.AccessWithheld}
 	b := encodeHeader(h)
@@ -124,6 +124,7 @@ func (w *Writer) record(item Item) error {
 	case *TxnLogMarker:
 		w.header.TxnLog = true
 		w.header.Fences = NeedsFences(item)
+		w.header.Steps = NeedsSteps(item)
 		return nil
 	}
 	if err := w.header.checkFormat(item); err != nil {

@@ -96,6 +96,8 @@ type Config struct {
 	// IsLevelRising reports whether the cluster is going to raise its feature level without an
 	// operator's command. It must return quickly. May be nil.
 	IsLevelRising func() bool
+	// IsLevelDue is like IsLevelRising, but reports false while the leader waits for a silent member.
+	IsLevelDue func() bool
 	// Note returns the audit log record for a command, or nil if the command is not audited. It is
 	// called only once the cluster has reached [table.Level2], and must return quickly. May be nil.
 	Note func(ctx context.Context, c fsm.Command) *audit.Note

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -130,11 +131,15 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	if err := p.held(c); err != nil {
 		return fsm.Result{}, err
 	}
-	level := p.cfg.Machine.Info().Level
+	info := p.cfg.Machine.Info()
+	level := info.Level
 	if err := fsm.CheckLevel(c, level); err != nil {
 		return fsm.Result{}, err
 	}
 	if err := p.checkImport(c, level); err != nil {
+		return fsm.Result{}, err
+	}
+	if err := p.checkEffect(c, &info); err != nil {
 		return fsm.Result{}, err
 	}
 	var note *audit.Note
@@ -238,6 +243,18 @@ func (p *Proposer) checkImport(c fsm.Command, level uint32) error {
 	}
 	return hawser.Errorf(hawser.CodeUnavailable, "import", "",
 		"the cluster is still at feature level %d, which rises once every member responds; start all nodes, and retry", level)
+}
+
+// checkEffect rejects the start of an effect in the moment before a recovered cluster raises its feature
+// level to [table.Level11]. The effect would not get the idempotency key of the old cluster.
+func (p *Proposer) checkEffect(c fsm.Command, info *fsm.Info) error {
+	if _, isBegin := c.(*effect.BeginEffect); !isBegin || info.Level >= table.Level11 || info.Continues == [16]byte{} {
+		return nil
+	}
+	if p.cfg.IsLevelDue == nil || !p.cfg.IsLevelDue() {
+		return nil
+	}
+	return hawser.Errorf(hawser.CodeUnavailable, "begin effect", "", "the cluster is raising its feature level from %d; retry", info.Level)
 }
 
 func (p *Proposer) encode(c fsm.Command, note *audit.Note, size int) *proposal {

@@ -35,8 +35,20 @@ func recoverFrom(t *testing.T, c *hawsertest.Cluster, i int) {
 	}
 }
 
+// newKey returns the idempotency key of an effect that no journal contains.
+func newKey(t *testing.T, conn *client.Client) string {
+	t.Helper()
+	shop := conn.Agent("shop")
+	_, saveErr := shop.Save(t.Context(), []byte("open"))
+	e, _, beginErr := shop.BeginEffect(t.Context(), "pay", hawser.OnUnknownRetry)
+	if err := errors.Join(saveErr, beginErr, shop.Delete(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	return e.Key
+}
+
 // Claim: after the loss of two of three nodes, recovery restores versions, messages, effects, cuts,
-// claims and open transactions, and clients resume on their own. The lost nodes are rejected when
+// claims, idempotency keys and open transactions, and clients resume on their own. The lost nodes are rejected when
 // they return together, although they are a majority of the old cluster. Once their directories are
 // empty, they replace the missing voters.
 func TestRecover_EverythingButTheLostNodes(t *testing.T) {
@@ -55,6 +67,7 @@ func TestRecover_EverythingButTheLostNodes(t *testing.T) {
 	save("first")
 	_, sendErr := c.Client().Send(ctx, "planner", []byte("a task"))
 	_, _, effectErr := planner.BeginEffect(ctx, "pay", hawser.OnUnknownAsk)
+	key := newKey(t, c.Client())
 	_, cutErr := c.Client().Cut(ctx, "monday", client.CutAgents("planner"))
 	save("second")
 	owned, err := c.Client().As("", "owner")
@@ -88,6 +101,9 @@ func TestRecover_EverythingButTheLostNodes(t *testing.T) {
 	}
 	if e, err := planner.ShowEffect(ctx, "pay"); err != nil || e.Policy != hawser.OnUnknownAsk {
 		t.Errorf("the effect: %+v, %v", e, err)
+	}
+	if got := newKey(t, c.Client()); got != key {
+		t.Errorf("idempotency key %s, want %s", got, key)
 	}
 	if _, err := c.Client().ShowCut(ctx, "monday"); err != nil {
 		t.Errorf("the cut: %v", err)

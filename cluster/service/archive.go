@@ -84,13 +84,8 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 			return hawser.Errorf(hawser.CodeUnimplemented, "export", "",
 				"a retention policy has a rule for finished agents, which needs archive format 4; use hawser 0.3.0 or newer")
 		}
-		if !wantsFences(r) {
-			item = snapshot.WithoutFences(item)
-		}
-		if !wantsTxnLog(r) {
-			if item = snapshot.WithoutTxnLog(item); item == nil {
-				return nil
-			}
+		if item = inRequestedFormat(r, item); item == nil {
+			return nil
 		}
 		return out.add(ctx, b.Access.Exported(ctx, item))
 	}
@@ -109,6 +104,23 @@ func wantsTxnLog(r *hawserv1.ExportRequest) bool { return r.GetWork() && r.GetTr
 
 // wantsFences reports whether the caller can read the items of archive format 6.
 func wantsFences(r *hawserv1.ExportRequest) bool { return wantsTxnLog(r) && r.GetFences() }
+
+// wantsSteps reports whether the caller can read the items of archive format 7.
+func wantsSteps(r *hawserv1.ExportRequest) bool { return wantsFences(r) && r.GetSteps() }
+
+// inRequestedFormat returns item in the newest archive format that the caller can read, or nil if that
+// format omits the item.
+func inRequestedFormat(r *hawserv1.ExportRequest, item snapshot.Item) snapshot.Item {
+	switch {
+	case !wantsTxnLog(r):
+		return snapshot.WithoutTxnLog(item)
+	case !wantsFences(r):
+		return snapshot.WithoutFences(item)
+	case !wantsSteps(r):
+		return snapshot.WithoutSteps(item)
+	}
+	return item
+}
 
 // describeExport returns the number of agents in an export, and the position at which increments can
 // continue it. The position is zero unless the export contains all data.

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/txnlog"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -43,13 +44,16 @@ func (r *importer) take(ctx context.Context, items [][]byte) error {
 }
 
 // awaitItemLevel waits for the feature level that an item needs. Members of earlier releases cannot
-// decode the rule ExpireFinishedAfter, the transaction log or fences, and would lose tags.
+// decode the rule ExpireFinishedAfter, the transaction log, fences or step commits, and would lose tags.
 func (r *importer) awaitItemLevel(ctx context.Context, item snapshot.Item) error {
 	if f, ok := item.(*snapshot.Floor); ok && f.Epoch > 0 && !r.hasAwaitedLevel {
 		// Below level 8, the import fences the agents that have inherited this epoch. Let a new cluster
 		// leave its first level, but do not refuse the archive if older members prevent that.
 		_ = r.b.awaitLevelNumber(ctx, table.Level2)
 		r.hasAwaitedLevel = true
+	}
+	if snapshot.NeedsSteps(item) {
+		return r.b.awaitLevelNumber(ctx, table.Level11)
 	}
 	if snapshot.NeedsFences(item) {
 		return r.b.awaitLevelNumber(ctx, table.Level8)
@@ -120,7 +124,11 @@ func (r *importer) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.
 	if err := r.b.restoreAccess(ctx, r.access); err != nil {
 		return nil, notExecutedError(err)
 	}
-	result, err := r.b.submitWithRetry(ctx, &history.ImportEnd{Archive: r.archive, Agents: end.GetAgents(), Versions: end.GetVersions()})
+	c := &history.ImportEnd{Archive: r.archive, Agents: end.GetAgents(), Versions: end.GetVersions()}
+	if r.b.Machine.Info().Level >= table.Level11 {
+		c.Source, c.KeepsKeys = wire.ClusterFromProto(end.GetClusterId()), end.GetKeepKeys()
+	}
+	result, err := r.b.submitWithRetry(ctx, c)
 	switch {
 	case errors.Is(err, hawser.ErrOutcomeUnknown):
 		return nil, unknownImport(err)

@@ -22,6 +22,9 @@ func isWhole(r *hawserv1.ExportRequest, view *fsm.View) bool {
 	if view.HasFences() && !wantsFences(r) {
 		return false
 	}
+	if view.HasSteps() && !wantsSteps(r) {
+		return false
+	}
 	return r.GetNamespace() == "" && len(r.GetImported()) == 0 && r.GetWork() && r.GetAccess() && r.GetRead().GetConsistency() != hawserv1.Consistency_CONSISTENCY_LAST_COPY
 }
 

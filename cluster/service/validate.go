@@ -63,6 +63,7 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 			return nil, none, invalid("save", agent, "a vote cannot restore a version from an archive")
 		}
 		command.Restored = new(restoredFrom(from))
+		command.Commits = from.GetStepCommits()
 	}
 	if err := setSaveMissing(command, r); err != nil {
 		return nil, none, err

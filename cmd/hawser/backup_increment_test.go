@@ -106,7 +106,7 @@ func TestIncrements_Commands(t *testing.T) {
 		"0 added, 0 removed, 0 changed": {"snapshot", "diff", full, c.dir},
 		"1 added, 1 removed, 1 changed": {"snapshot", "diff", c.files[1], c.files[2]},
 		"default/other-v3":              {"snapshot", "inspect", c.files[3]},
-		`"format": 6`:                   {"snapshot", "inspect", full, "-o", "json"},
+		`"format": 7`:                   {"snapshot", "inspect", full, "-o", "json"},
 		filepath.Base(c.files[2]):       {"backup", "list"},
 		"nothing has changed since":     {"backup", "now", "--incremental"},
 	} {

@@ -23,4 +23,7 @@
 //
 // From [table.Level10] on, a resolution can name its attempt, so that a late request cannot resolve
 // the next attempt.
+//
+// From [table.Level11] on, a cluster that replaces another cluster inherits its idempotency keys
+// ([table.State.KeyOrigin]).
 package effect

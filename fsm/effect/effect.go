@@ -131,10 +131,12 @@ func (f *Effects) checkCapacity(id string) error {
 }
 
 // effectKeyOf returns the idempotency key of an effect, by which the called service recognises a
-// retry.
+// retry. The key depends on no stored record, so an effect that a restore has lost gets the same key
+// again.
 func (c Journals) effectKeyOf(agent hawser.AgentID, id string) string {
+	origin := c.State.KeyOrigin()
 	h := sha256.New()
-	h.Write(c.State.Cluster[:])
+	h.Write(origin[:])
 	for _, part := range [...]string{agent.Namespace, agent.Name, id} {
 		h.Write(append([]byte(part), 0))
 	}

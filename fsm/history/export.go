@@ -47,7 +47,7 @@ func (v *View) Export(ctx context.Context, namespace, prefix string, yield func(
 		defer func() { err = errors.Join(err, (*it).Close()) }()
 	}
 	if v.HasTxnLog() {
-		if err := x.emit(&snapshot.TxnLogMarker{Fences: v.HasFences()}); err != nil {
+		if err := x.emit(v.marker()); err != nil {
 			return err
 		}
 	}
@@ -66,6 +66,18 @@ func (v *View) HasTxnLog() bool { return v.State.Level >= table.Level7 }
 
 // HasFences is like [View.HasTxnLog] for format 6 and [table.Level8].
 func (v *View) HasFences() bool { return v.State.Level >= table.Level8 }
+
+// HasSteps is like [View.HasTxnLog] for format 7 and [table.Level11].
+func (v *View) HasSteps() bool { return v.State.Level >= table.Level11 }
+
+// marker returns the item that declares the format of an archive of the view.
+func (v *View) marker() *snapshot.TxnLogMarker {
+	m := &snapshot.TxnLogMarker{Fences: v.HasFences(), Steps: v.HasSteps()}
+	if m.Steps {
+		m.Origin = v.State.KeyOrigin()
+	}
+	return m
+}
 
 // CountAgents returns how many agents [View.Export] yields, deleted ones
 // included. It reads their records.

@@ -4,6 +4,7 @@
 package history
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -58,6 +59,15 @@ type ImportEnd struct {
 	Archive hawser.Hash
 	// Agents is the expected number of live agents, and Versions the expected total of versions.
 	Agents, Versions uint64
+
+	// The following fields were added in [table.Level11].
+
+	// Source is the ID of the cluster that wrote the archive, or zero if it is unknown. It is the origin
+	// of the idempotency keys of an archive below format 7.
+	Source [16]byte
+	// KeepsKeys makes the cluster inherit those keys. The cluster serves clients before an fsm.Continue
+	// can follow, so that command would be too late for the first effects.
+	KeepsKeys bool
 }
 
 // ImportAbort cancels an import and empties the machine.
@@ -102,6 +112,19 @@ func (i *ImportItems) Traits() table.Traits {
 func (i *ImportEnd) Fields(f *table.Fields) {
 	f.Raw(i.Archive[:])
 	f.Uint(&i.Agents, &i.Versions)
+	if f.More(i.FieldLevel() != 0) {
+		f.Raw(i.Source[:])
+		f.Bool(&i.KeepsKeys)
+		f.Check(i.FieldLevel() != 0)
+	}
+}
+
+// FieldLevel implements fsm.fieldLeveler.
+func (i *ImportEnd) FieldLevel() uint32 {
+	if i.Source != [16]byte{} || i.KeepsKeys {
+		return table.Level11
+	}
+	return 0
 }
 
 // Traits implements fsm.Treated.
@@ -260,6 +283,8 @@ func (c Histories) importItems(
 func parseItem(encoded []byte, level uint32) (item snapshot.Item, refusal error) {
 	item, refusal = snapshot.ParseItem(encoded)
 	switch {
+	case level < table.Level11 && snapshot.NeedsSteps(item):
+		return nil, errors.New("archive format 7 needs feature level 11")
 	case level < table.Level8 && snapshot.NeedsFences(item):
 		// Older members reject the flag as a trailing byte. Another trailing byte yields their text.
 		return snapshot.ParseItem(append(slices.Clip(encoded), 0))
@@ -292,6 +317,10 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 		return c.importResult(rec)
 	}
 	c.State.Importing = false
+	rec.origin = cmp.Or(rec.origin, i.Source)
+	if i.KeepsKeys {
+		c.State.Origin = rec.origin
+	}
 	c.State.Time = max(c.State.Time, rec.newest)
 	c.State.Generation = max(c.State.Generation, rec.generation+1, uint64(c.State.Time)/uint64(time.Second))
 	c.State.Revision = max(c.State.Revision, rec.revision) + 1
@@ -406,6 +435,9 @@ type importRecord struct {
 	journal uint64
 	// hasFences is set if the archive records whether each agent is fenced, from [table.Level8] on.
 	hasFences bool
+	// origin is the origin of the archive's idempotency keys, or zero if it is unknown. It is stored from
+	// [table.Level11] on.
+	origin [16]byte
 }
 
 type importStage uint8
@@ -436,15 +468,27 @@ func (i *importRecord) Fields(f *table.Fields) {
 	f.Byte((*byte)(&i.content.Encoding))
 	f.Uint(&i.content.Size)
 	f.Uint32(&i.content.CRC32C, &i.content.Parts, &i.partsReceived, &i.sum)
-	if f.More(i.journal != 0 || i.hasFences) {
-		f.Uint(&i.journal)
-		if f.More(i.hasFences) {
-			f.Bool(&i.hasFences)
-			f.Check(i.hasFences)
-		}
-		f.Check(i.journal != 0 || i.hasFences)
-	}
+	i.optionalFields(f)
 	f.Check(i.stage <= importWork)
+}
+
+// optionalFields codes the fields of later feature levels. Fields that are zero are omitted from the end.
+func (i *importRecord) optionalFields(f *table.Fields) {
+	hasLevel11 := func() bool { return i.origin != [16]byte{} }
+	hasLevel8 := func() bool { return i.hasFences || hasLevel11() }
+	if !f.More(i.journal != 0 || hasLevel8()) {
+		return
+	}
+	f.Uint(&i.journal)
+	if f.More(hasLevel8()) {
+		f.Bool(&i.hasFences)
+		if f.More(hasLevel11()) {
+			f.Raw(i.origin[:])
+			f.Check(hasLevel11())
+		}
+		f.Check(hasLevel8())
+	}
+	f.Check(i.journal != 0 || hasLevel8())
 }
 
 // currentImport returns the record of the current or last import, or nil.
@@ -460,8 +504,12 @@ func (c Histories) currentImport() (*importRecord, error) {
 	return rec, nil
 }
 
-// Imported reports whether the cluster was restored from an archive.
-func (c Histories) Imported() (bool, error) {
+// Imported reports whether the cluster was restored from an archive. It also returns the origin of the
+// archive's idempotency keys, or zero if the origin is unknown.
+func (c Histories) Imported() (origin [16]byte, isImported bool, err error) {
 	rec, err := c.currentImport()
-	return rec != nil && rec.end != 0, err
+	if err != nil || rec == nil {
+		return origin, false, err
+	}
+	return rec.origin, rec.end != 0, nil
 }

@@ -32,6 +32,7 @@ func (m *importer) importItem(item snapshot.Item) (refusal, err error) {
 	switch item := item.(type) {
 	case *snapshot.TxnLogMarker:
 		m.rec.hasFences = item.Fences
+		m.rec.origin = item.Origin
 		return nil, nil
 	case *snapshot.Policy:
 		return m.policy(item)

@@ -36,9 +36,12 @@ func (r *RestoredFrom) check(a *table.Agent) error {
 	return hawser.Errorf(hawser.CodeRefused, "restore", a.ID.String(), "the agent was deleted during the restore; repeat the restore")
 }
 
-// record notifies the journal and the transaction log that the agent's newest version does not
-// descend from its versions after r.Version.
-func (r *RestoredFrom) record(c Histories, a *table.Agent) error {
+// record notifies the running step, the journal and the transaction log that the agent's newest version
+// does not descend from its versions after r.Version. commits is as in [Save].
+func (r *RestoredFrom) record(c Histories, a *table.Agent, commits [][]byte) error {
+	if err := r.restoreStep(c, a, commits); err != nil {
+		return err
+	}
 	if a.Live == 1 {
 		return nil
 	}
@@ -52,6 +55,22 @@ func (r *RestoredFrom) record(c Histories, a *table.Agent) error {
 		}
 	}
 	return txnlog.RecordRollback(c.Tx, a.ID, a.Live, to)
+}
+
+// restoreStep gives the agent the step commits that belong to the restored version.
+func (r *RestoredFrom) restoreStep(c Histories, a *table.Agent, commits [][]byte) error {
+	if c.State.Level < table.Level11 {
+		return nil
+	}
+	g, err := c.trash(a.ID)
+	if err != nil {
+		return err
+	}
+	var deleted []table.AgentRecord
+	if g != nil {
+		deleted = g.agents
+	}
+	return c.Steps.Restore(a, r.Version, deleted, commits)
 }
 
 // RestoreJournal adds the effects that an agent's journal lacks, from an archive and from the

@@ -80,6 +80,9 @@ type Save struct {
 	Tags *table.Tags
 	// Restored is set if the state comes from an archive. It needs [table.Level7].
 	Restored *RestoredFrom
+	// Commits holds the encoded snapshot.StepCommit items that belong to the restored version. It needs
+	// Restored and [table.Level11].
+	Commits [][]byte
 	// Shrinks lets the save use the reserves of a full disk or namespace. The state must be smaller than
 	// the head's. It needs [table.Level7].
 	Shrinks bool
@@ -150,7 +153,7 @@ func (s *Save) creates() bool {
 // Traits implements fsm.Treated.
 func (s *Save) Traits() table.Traits {
 	t := table.Traits{
-		Bytes: len(s.Content.Data), Grows: !s.Shrinks, Shrinks: s.Shrinks,
+		Bytes: len(s.Content.Data) + step.ArchivedSize(s.Commits), Grows: !s.Shrinks, Shrinks: s.Shrinks,
 		Write: "save", Instance: s.Instance, New: table.NewName{Op: "save", ID: s.Agent},
 	}
 	for _, e := range s.Emit {
@@ -215,7 +218,7 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	err = s.forgetCommits(c, a)
 	if err == nil && s.Restored != nil {
-		err = s.Restored.record(c, a)
+		err = s.Restored.record(c, a, s.Commits)
 	}
 	if err == nil && effects != nil {
 		err = effects.Saved(s.Effects, res.Number)
@@ -290,7 +293,12 @@ func (s *Save) Check() error {
 	if err := effect.CheckEnds("save", s.Effects); err != nil {
 		return err
 	}
+	if err := step.CheckArchived(s.Agent, s.Commits); err != nil {
+		return err
+	}
 	switch {
+	case len(s.Commits) > 0 && s.Restored == nil:
+		return table.Invalid("save", "only a restore can add step commits")
 	case !s.hasValidMissing():
 		return table.Invalid("save", "invalid list of agents that must be missing")
 	case s.Keep != nil && len(s.Keep.Except) > step.MaxScopes:

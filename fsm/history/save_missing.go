@@ -13,11 +13,11 @@ import (
 // MaxMissing limits [Save].IfMissing. It is frozen at [table.Level8].
 const MaxMissing = 64
 
-// conditionFields codes Expect, IfMissing and Keep. With only Expect, the bytes are those of an optional number.
+// conditionFields codes Expect, IfMissing, Keep and Commits. With only Expect, the bytes are those of an optional number.
 func (s *Save) conditionFields(f *table.Fields) {
 	hasExpect, hasMissing := s.Expect != nil, len(s.IfMissing) > 0
-	hasKeep := s.Keep != nil
-	table.Flags(f, &hasExpect, &hasMissing, &hasKeep)
+	hasKeep, hasCommits := s.Keep != nil, len(s.Commits) > 0
+	table.Flags(f, &hasExpect, &hasMissing, &hasKeep, &hasCommits)
 	if hasExpect {
 		if f.Decoding() {
 			s.Expect = new(uint64)
@@ -35,6 +35,12 @@ func (s *Save) conditionFields(f *table.Fields) {
 			s.Keep = new(KeepCommits)
 		}
 		s.Keep.Fields(f)
+	}
+	if hasCommits {
+		for i := range table.Items(f, 1, &s.Commits) {
+			f.Bytes(&s.Commits[i])
+		}
+		f.Check(len(s.Commits) > 0)
 	}
 }
 

@@ -311,7 +311,9 @@ func (c Histories) moveToTrash(a *table.Agent) error {
 	g.agents, g.isSafe = append(g.agents, was), c.State.Level >= table.Level3
 	c.Put(trashKey(a.ID), table.Encode(nil, g))
 	a.Journal = 0
-	a.Steps = table.Steps{}
+	if err := c.Steps.Trash(a); err != nil {
+		return err
+	}
 	return tag.AddDeleted(c.Tx, a.ID, &was)
 }
 

@@ -12,6 +12,7 @@
 //   - A rollback drops the commits that it undoes for the agent.
 //   - A rollback to a cut replaces them with the commits that the cut has copied.
 //   - A delete moves them to the trash, together with the agent.
+//   - A partial restore replaces them with the commits that belong to the restored version.
 //
 // # Keys
 //

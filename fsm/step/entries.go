@@ -34,14 +34,17 @@ type list struct {
 	prefix []byte
 }
 
+// The kinds of lists.
+const kindStep, kindCut = 'a', 'c'
+
 func newList(agent hawser.AgentID, kind byte, number uint64) list {
 	prefix := append(table.AgentKey(nil, table.PrefixStep, agent), 0, kind)
 	return list{agent, binary.BigEndian.AppendUint64(prefix, number)}
 }
 
-func stepList(agent hawser.AgentID, s table.Steps) list { return newList(agent, 'a', s.Start) }
+func stepList(agent hawser.AgentID, s table.Steps) list { return newList(agent, kindStep, s.Start) }
 
-func cutList(agent hawser.AgentID, revision uint64) list { return newList(agent, 'c', revision) }
+func cutList(agent hawser.AgentID, revision uint64) list { return newList(agent, kindCut, revision) }
 
 func (l list) key(k table.StepKey) []byte { return slices.Concat(l.prefix, k.Scope[:], k.Call[:]) }
 
@@ -101,12 +104,12 @@ func (c Entries) Find(a *table.Agent, k table.StepKey) (*table.TxnRecord, error)
 // Add stores a transaction whose identity has no entry.
 func (c Entries) Add(a *table.Agent, k table.StepKey, t *table.TxnRecord) {
 	a.Steps.Count++
-	a.Changed = true
 	c.Replace(a, k, t)
 }
 
 // Replace stores a transaction whose identity has an entry.
 func (c Entries) Replace(a *table.Agent, k table.StepKey, t *table.TxnRecord) {
+	a.Changed = true // an increment must name the agent, so that readers notice if a purge has removed it
 	c.PutListed(stepList(a.ID, a.Steps).key(k), table.Encode(nil, t))
 }
 

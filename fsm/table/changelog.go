@@ -68,7 +68,7 @@ type Position struct {
 func isArchived(key []byte) bool {
 	switch key[0] {
 	case PrefixAgent, PrefixTombstone, PrefixChain, PrefixTrash, PrefixFloor, PrefixPolicy,
-		PrefixInbox, PrefixSession, PrefixJournal, PrefixTxn, PrefixPast, PrefixCut, PrefixKept, PrefixTxnLogHeader, PrefixTxnLog:
+		PrefixInbox, PrefixSession, PrefixJournal, PrefixTxn, PrefixPast, PrefixCut, PrefixKept, PrefixTxnLogHeader, PrefixTxnLog, PrefixStep:
 		return true
 	case PrefixSegment:
 		return len(key) >= ContentKeyLen
@@ -119,9 +119,7 @@ func (tx *Tx) WriteChanges(before *State) (err error) {
 		l.offset, l.trimmed, l.isLoaded = 0, 0, true
 		l.nextExpiry = now.Time + changeTTL
 		err = tx.writeChangeRow(l)
-	case before.Level < Level7 && now.Level >= Level7, before.Level < Level8 && now.Level >= Level8:
-		// These levels add fields to archived versions and agents, so no increment may continue an
-		// earlier archive.
+	case endsChain(before, now):
 		err = tx.writeChangeRow(l)
 		tx.trimChanges(l, l.offset)
 	case len(l.keys) > 0:
@@ -129,6 +127,14 @@ func (tx *Tx) WriteChanges(before *State) (err error) {
 	}
 	l.keys, l.owners, l.wroteJournal = l.keys[:0], l.owners[:0], false
 	return err
+}
+
+// endsChain reports whether no increment may continue an archive across a change of the state. That is
+// so for the levels with a new archive format, and for the origin of idempotency keys, which only a
+// full archive records.
+func endsChain(before, now *State) bool {
+	reaches := func(level uint32) bool { return before.Level < level && now.Level >= level }
+	return reaches(Level7) || reaches(Level8) || reaches(Level11) || before.Origin != now.Origin
 }
 
 // writeChangeRow appends a row to l, and removes the oldest rows if l is too large or they

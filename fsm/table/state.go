@@ -3,6 +3,8 @@
 
 package table
 
+import "cmp"
+
 // State is the stored state of the cluster as a whole.
 type State struct {
 	Level      uint32
@@ -46,7 +48,13 @@ type State struct {
 	// RetentionPaused is set from the time Restored until retention is resumed. It is stored from
 	// [Level5] on.
 	RetentionPaused bool
+	// Origin is the ID of the cluster whose idempotency keys this cluster has inherited, or zero. It is
+	// stored from [Level11] on.
+	Origin [16]byte
 }
+
+// KeyOrigin returns the cluster ID from which the idempotency keys of effects are derived.
+func (s *State) KeyOrigin() [16]byte { return cmp.Or(s.Origin, s.Cluster) }
 
 // Fields implements [Record]. The format and level come first in every format, so that an old
 // binary can explain why it rejects the state.
@@ -69,7 +77,8 @@ func (s *State) Fields(f *Fields) {
 // optionalFields codes the fields after Continues. Fields that are zero are omitted from the end, so
 // a state that does not use them has the same bytes as in earlier releases.
 func (s *State) optionalFields(f *Fields) {
-	hasLevel5 := func() bool { return s.Restored != 0 || s.Continued != 0 }
+	hasLevel11 := func() bool { return s.Origin != [16]byte{} }
+	hasLevel5 := func() bool { return s.Restored != 0 || s.Continued != 0 || hasLevel11() }
 	hasLevel4 := func() bool { return s.Served != 0 || hasLevel5() }
 	if !f.More(s.Limits != 0 || hasLevel4()) {
 		return
@@ -80,6 +89,10 @@ func (s *State) optionalFields(f *Fields) {
 		if f.More(hasLevel5()) {
 			f.Int(&s.Restored, &s.Continued)
 			f.Bool(&s.RetentionPaused)
+			if f.More(hasLevel11()) {
+				f.Raw(s.Origin[:])
+				f.Check(hasLevel11())
+			}
 			f.Check(hasLevel5())
 		}
 		f.Check(hasLevel4())

@@ -33,16 +33,11 @@ func (r *Replay) Export(ctx context.Context, patch io.Writer) (*snapshot.PatchWr
 	if err := access.Each(x.w.Append); err != nil {
 		return nil, err
 	}
-	if h.TxnLog {
-		if err := x.w.Append(&snapshot.TxnLogMarker{Fences: h.Fences}); err != nil {
-			return nil, err
-		}
-	}
-	steps := []func(context.Context) error{x.findPurged, x.agents}
+	steps := []func(context.Context) error{x.marker, x.findPurged, x.agents}
 	if r.selection.isAll() {
 		steps = []func(context.Context) error{
-			x.findPurged, x.policies, x.floorItems, x.agents, x.indexWork, x.inboxes, x.sessions, x.journals, x.transactions, x.cuts,
-			x.kept, x.txnLogs, x.txnRollbacks, x.decisions,
+			x.marker, x.findPurged, x.policies, x.floorItems, x.agents, x.indexWork, x.inboxes, x.sessions, x.journals, x.transactions, x.cuts,
+			x.kept, x.stepCommits, x.txnLogs, x.txnRollbacks, x.decisions,
 			func(context.Context) error { return x.base.read.Check(x.base.Archive) },
 		}
 	}
@@ -80,6 +75,16 @@ type exporter struct {
 	// segment's first keyframe or delta that is not written to the archive yet.
 	next map[uint64]uint32
 	work workIndex
+}
+
+// marker writes the marker of the full archive, which no increment changes.
+func (x *exporter) marker(ctx context.Context) error {
+	return x.base.each(ctx, x.base.ClusterRange(), func(found *snapshot.Located) error {
+		if m, ok := found.Item.(*snapshot.TxnLogMarker); ok {
+			return x.w.Append(m)
+		}
+		return nil
+	})
 }
 
 // eachEntry passes the keys and the entries of the selected agents of the full archive to yield. The keys

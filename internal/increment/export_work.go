@@ -19,6 +19,7 @@ import (
 type workIndex struct {
 	inboxes, sessions, transactions, cuts, kept snapshot.Range
 	txnLogs, txnRollbacks, decisions            snapshot.Range
+	stepCommits                                 snapshot.Range
 	// journals is sorted by number. owned holds the indexes of the journals that have an owner, sorted
 	// by owner.
 	journals []storedJournal
@@ -55,6 +56,8 @@ func (x *exporter) indexWork(ctx context.Context) error {
 			r = &w.txnRollbacks
 		case *snapshot.Decision:
 			r = &w.decisions
+		case *snapshot.StepCommit:
+			r = &w.stepCommits
 		default:
 			return errUnexpected(item)
 		}
@@ -214,5 +217,17 @@ func (x *exporter) txnRollbacks(ctx context.Context) error {
 func (x *exporter) decisions(ctx context.Context) error {
 	return copyMerged(ctx, x, x.work.decisions, kindDecision, func(d *snapshot.Decision) Key {
 		return DecisionKey(d.ID.Namespace, d.Decided, d.DecidedAt, d.BegunAt)
+	})
+}
+
+// stepCommits writes the commits of steps. A purge removes them as it removes the inbox.
+func (x *exporter) stepCommits(ctx context.Context) error {
+	lower, upper := Key{kindStepCommit}, Key{kindStepCommit + 1}
+	return eachMerged(ctx, x, x.work.stepCommits, StepCommitKey, lower, upper, func(m mergedItem[*snapshot.StepCommit]) error {
+		id := m.item.Agent
+		if x.isPurged(id) || (x.emptied[id] && m.old != nil) {
+			return nil
+		}
+		return m.writeTo(x.w)
 	})
 }

@@ -31,8 +31,8 @@ type Header struct {
 	CreatedAt  time.Time
 	// The increment contains the changes after From, up to and including To.
 	From, To snapshot.Position
-	// TxnLog and Fences are as in [snapshot.Header]. They are equal in all files of a chain.
-	TxnLog, Fences bool
+	// TxnLog, Fences and Steps are as in [snapshot.Header]. They are equal in all files of a chain.
+	TxnLog, Fences, Steps bool
 }
 
 // Follows reports whether the increment applies to the state that an archive with header a holds.
@@ -50,7 +50,7 @@ func IsOrdered(a, b snapshot.Position) bool {
 func (h Header) Archive() snapshot.Header {
 	return snapshot.Header{
 		ClusterID: h.ClusterID, Continues: h.Continues, Generation: h.Generation, Revision: h.Revision, CreatedAt: h.CreatedAt, Position: h.To, Work: true,
-		TxnLog: h.TxnLog, Fences: h.Fences,
+		TxnLog: h.TxnLog, Fences: h.Fences, Steps: h.Steps,
 	}
 }
 
@@ -74,6 +74,8 @@ func (h *Header) fields(f *codec.Fields) {
 func encodeHeader(h Header) []byte {
 	format := uint16(snapshot.IncrementFormat)
 	switch {
+	case h.Steps:
+		format = snapshot.StepIncrementFormat
 	case h.Fences:
 		format = snapshot.FenceIncrementFormat
 	case h.TxnLog:
@@ -91,14 +93,15 @@ func parseHeader(b []byte) (h Header, err error) {
 	switch {
 	case string(b[:len(magic)]) != magic || format < snapshot.IncrementFormat:
 		return h, corrupt("the file does not begin with the signature of an increment")
-	case format > snapshot.FenceIncrementFormat:
+	case format > snapshot.StepIncrementFormat:
 		return h, hawser.Errorf(hawser.CodeUnimplemented, "increment", "",
-			"the increment has format %d, but this program supports formats up to %d; use a newer hawser", format, snapshot.FenceIncrementFormat)
+			"the increment has format %d, but this program supports formats up to %d; use a newer hawser", format, snapshot.StepIncrementFormat)
 	case record.Checksum(body) != sum:
 		return h, corrupt("the header has checksum %08x, expected %08x", record.Checksum(body), sum)
 	}
 	h.TxnLog = format >= snapshot.TxnLogIncrementFormat
 	h.Fences = format >= snapshot.FenceIncrementFormat
+	h.Steps = format >= snapshot.StepIncrementFormat
 	f := codec.Decoder(body[12:])
 	if h.fields(&f); f.End() != nil || binary.BigEndian.Uint16(b[10:]) != 0 {
 		return Header{}, corrupt("the header is invalid")

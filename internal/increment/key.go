@@ -7,8 +7,10 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // The first byte of a key is its kind. Kinds are stored in files, so they must never change.
@@ -35,6 +37,7 @@ const (
 	kindTxnRollback = 'T'
 	kindDecision    = 'U'
 	kindKept        = 'V'
+	kindStepCommit  = 'W'
 )
 
 // kindContinued exists only in the store of a [Replay]. It marks an agent whose history an increment
@@ -141,6 +144,11 @@ func KeptKey(id hawser.AgentID) Key { return nameKey(kindKept, id.Namespace, id.
 // KeptMessageKey returns the key of a KeptMessage item.
 func KeptMessageKey(id hawser.AgentID, cut, number uint64) Key {
 	return binary.BigEndian.AppendUint64(numberKey(kindKept, id, cut), number)
+}
+
+// StepCommitKey returns the key of a StepCommit item. Only the fields Agent, Cut, Scope and Call count.
+func StepCommitKey(c *snapshot.StepCommit) Key {
+	return slices.Concat(numberKey(kindStepCommit, c.Agent, c.Cut), c.Scope[:], c.Call[:])
 }
 
 // TxnLogKey returns the key of a TxnLog item.

@@ -28,7 +28,7 @@ func (r *Record) fields(f *codec.Fields) {
 		f.Agent(&r.Users[i])
 	}
 	f.Bytes(&r.Value)
-	f.Check(len(r.Key) > 0 && r.Key[0] >= kindAccess && r.Key[0] <= kindKept)
+	f.Check(len(r.Key) > 0 && r.Key[0] >= kindAccess && r.Key[0] <= kindStepCommit)
 }
 
 // appendItems encodes items as the value of an increment's record, and appends that value to dst.

@@ -69,7 +69,8 @@ func (r *Replay) Header() snapshot.Header { return r.header }
 
 // Apply applies an increment, which must follow the current state; see [Header.Follows].
 func (r *Replay) Apply(ctx context.Context, in *Reader) error {
-	if !in.Header().Follows(r.header) || in.Header().TxnLog != r.header.TxnLog || in.Header().Fences != r.header.Fences {
+	h, to := &r.header, in.Header()
+	if !to.Follows(*h) || to.TxnLog != h.TxnLog || to.Fences != h.Fences || to.Steps != h.Steps {
 		return corrupt("the increment does not continue the previous file")
 	}
 	complete := map[hawser.AgentID]bool{}
@@ -81,7 +82,6 @@ func (r *Replay) Apply(ctx context.Context, in *Reader) error {
 			return errors.Join(err, r.store.commit())
 		}
 	}
-	h, to := &r.header, in.Header()
 	h.Revision, h.CreatedAt, h.Position, h.Continues, h.Work = to.Revision, to.CreatedAt, to.To, cmp.Or(to.Continues, h.Continues), true
 	return r.store.commit()
 }
@@ -128,8 +128,8 @@ func (r *Replay) apply(rec Record, complete map[hawser.AgentID]bool) error {
 	return r.store.set(rec.Key, rec.Value)
 }
 
-// emptyStaleInbox discards an agent's inbox if a purge has removed the agent from an earlier increment,
-// and no record of the agent has followed yet.
+// emptyStaleInbox discards an agent's inbox and step commits if a purge has removed the agent from an
+// earlier increment, and no record of the agent has followed yet.
 func (r *Replay) emptyStaleInbox(id hawser.AgentID) error {
 	if len(r.stale) == 0 || !r.stale[string(purgedKey(id))] {
 		return nil
@@ -149,6 +149,8 @@ func (r *Replay) emptyStaleInbox(id hawser.AgentID) error {
 	}
 	r.store.pending().DeleteRange(MessageKey(id, 0), append(MessageKey(id, math.MaxUint64), 0))
 	r.store.pending().DeleteRange(KeptKey(id), append(KeptKey(id), 1))
+	commits := nameKey(kindStepCommit, id.Namespace, id.Name)
+	r.store.pending().DeleteRange(commits, slices.Concat(commits, Key{1}))
 	return r.store.forget(InboxKey(id))
 }
 

@@ -55,7 +55,11 @@ type ExportRequest struct {
 	// Requests archive format 6, which records whether each agent is fenced. The request must also set
 	// transaction_log. From feature level 8 on, an export without this field has no position, and is
 	// never an increment.
-	Fences        bool `protobuf:"varint,10,opt,name=fences,proto3" json:"fences,omitempty"`
+	Fences bool `protobuf:"varint,10,opt,name=fences,proto3" json:"fences,omitempty"`
+	// Requests archive format 7, which adds the step commits and the origin of the idempotency keys. The
+	// request must also set fences. From feature level 11 on, an export without this field has no
+	// position, and is never an increment.
+	Steps         bool `protobuf:"varint,11,opt,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -156,6 +160,13 @@ func (x *ExportRequest) GetTransactionLog() bool {
 func (x *ExportRequest) GetFences() bool {
 	if x != nil {
 		return x.Fences
+	}
+	return false
+}
+
+func (x *ExportRequest) GetSteps() bool {
+	if x != nil {
+		return x.Steps
 	}
 	return false
 }
@@ -444,7 +455,14 @@ type ImportEnd struct {
 	// Store the items but leave the import unfinished, so that the caller can export and check them
 	// before the cluster serves clients. A later call without hold, and with only the tokens and rules
 	// as its items, completes the import. Nodes before 0.4.0 ignore it.
-	Hold          bool `protobuf:"varint,3,opt,name=hold,proto3" json:"hold,omitempty"`
+	Hold bool `protobuf:"varint,3,opt,name=hold,proto3" json:"hold,omitempty"`
+	// The id of the cluster that wrote the archive, 16 bytes or empty. An archive below format 7 does not
+	// record from which id its idempotency keys are derived.
+	ClusterId []byte `protobuf:"bytes,4,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// Gives effects the idempotency keys of the archive's cluster from the end of the import on. Continue
+	// does so too, but the cluster may begin effects before that call. Clusters below feature level 11
+	// ignore it.
+	KeepKeys      bool `protobuf:"varint,5,opt,name=keep_keys,json=keepKeys,proto3" json:"keep_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -496,6 +514,20 @@ func (x *ImportEnd) GetVersions() uint64 {
 func (x *ImportEnd) GetHold() bool {
 	if x != nil {
 		return x.Hold
+	}
+	return false
+}
+
+func (x *ImportEnd) GetClusterId() []byte {
+	if x != nil {
+		return x.ClusterId
+	}
+	return nil
+}
+
+func (x *ImportEnd) GetKeepKeys() bool {
+	if x != nil {
+		return x.KeepKeys
 	}
 	return false
 }
@@ -662,7 +694,7 @@ var File_hawser_v1_archive_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\n" +
-	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xac\x02\n" +
+	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xc2\x02\n" +
 	"\rExportRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12*\n" +
@@ -674,7 +706,8 @@ const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\bimported\x18\b \x01(\fR\bimported\x12'\n" +
 	"\x0ftransaction_log\x18\t \x01(\bR\x0etransactionLog\x12\x16\n" +
 	"\x06fences\x18\n" +
-	" \x01(\bR\x06fences\"\xe0\x02\n" +
+	" \x01(\bR\x06fences\x12\x14\n" +
+	"\x05steps\x18\v \x01(\bR\x05steps\"\xe0\x02\n" +
 	"\x0eExportResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x14\n" +
@@ -699,11 +732,14 @@ const file_hawser_v1_archive_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x12\n" +
-	"\x04work\x18\x04 \x01(\bR\x04work\"S\n" +
+	"\x04work\x18\x04 \x01(\bR\x04work\"\x8f\x01\n" +
 	"\tImportEnd\x12\x16\n" +
 	"\x06agents\x18\x01 \x01(\x04R\x06agents\x12\x1a\n" +
 	"\bversions\x18\x02 \x01(\x04R\bversions\x12\x12\n" +
-	"\x04hold\x18\x03 \x01(\bR\x04hold\"\x83\x01\n" +
+	"\x04hold\x18\x03 \x01(\bR\x04hold\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x04 \x01(\fR\tclusterId\x12\x1b\n" +
+	"\tkeep_keys\x18\x05 \x01(\bR\bkeepKeys\"\x83\x01\n" +
 	"\x0eImportResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x1a\n" +

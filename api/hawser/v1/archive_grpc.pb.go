@@ -40,7 +40,8 @@ type ArchiveClient interface {
 	// rejects all other reads and writes. Repeating the call resumes the import.
 	Import(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ImportRequest, ImportResponse], error)
 	// Continue declares a restored cluster the replacement of another cluster, whose clients then
-	// switch to it. The call is idempotent.
+	// switch to it. From feature level 11 on, effects then get the idempotency keys of the archive's
+	// cluster. The call is idempotent.
 	Continue(ctx context.Context, in *ContinueRequest, opts ...grpc.CallOption) (*ContinueResponse, error)
 }
 
@@ -107,7 +108,8 @@ type ArchiveServer interface {
 	// rejects all other reads and writes. Repeating the call resumes the import.
 	Import(grpc.ClientStreamingServer[ImportRequest, ImportResponse]) error
 	// Continue declares a restored cluster the replacement of another cluster, whose clients then
-	// switch to it. The call is idempotent.
+	// switch to it. From feature level 11 on, effects then get the idempotency keys of the archive's
+	// cluster. The call is idempotent.
 	Continue(context.Context, *ContinueRequest) (*ContinueResponse, error)
 	mustEmbedUnimplementedArchiveServer()
 }

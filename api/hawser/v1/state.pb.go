@@ -470,7 +470,10 @@ type RestoredFrom struct {
 	// The number that the version had in this agent's history, or 0 if it comes from another agent.
 	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// Unless it is 0, the call fails if the agent no longer has this journal; see RestoreJournal.
-	Journal       uint64 `protobuf:"varint,2,opt,name=journal,proto3" json:"journal,omitempty"`
+	Journal uint64 `protobuf:"varint,2,opt,name=journal,proto3" json:"journal,omitempty"`
+	// The archive's encoded step commits that belong to the version, at most 128 KiB in total; see
+	// snapshot/FORMAT.md. They count only in a save, and need feature level 11.
+	StepCommits   [][]byte `protobuf:"bytes,3,rep,name=step_commits,json=stepCommits,proto3" json:"step_commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -517,6 +520,13 @@ func (x *RestoredFrom) GetJournal() uint64 {
 		return x.Journal
 	}
 	return 0
+}
+
+func (x *RestoredFrom) GetStepCommits() [][]byte {
+	if x != nil {
+		return x.StepCommits
+	}
+	return nil
 }
 
 // Tags holds the tags by which FindAgents finds an agent.
@@ -4425,10 +4435,11 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x11\n" +
-	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"B\n" +
+	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"e\n" +
 	"\fRestoredFrom\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
-	"\ajournal\x18\x02 \x01(\x04R\ajournal\"?\n" +
+	"\ajournal\x18\x02 \x01(\x04R\ajournal\x12!\n" +
+	"\fstep_commits\x18\x03 \x03(\fR\vstepCommits\"?\n" +
 	"\x04Tags\x12\x12\n" +
 	"\x04tags\x18\x01 \x03(\tR\x04tags\x12\x19\n" +
 	"\x05order\x18\x02 \x01(\x04H\x00R\x05order\x88\x01\x01B\b\n" +

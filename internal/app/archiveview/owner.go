@@ -58,6 +58,8 @@ func classify(item snapshot.Item) (kind, []hawser.AgentID) {
 		return kindTransactions, participants(item)
 	case *snapshot.Decision:
 		return kindTransactions, participants(&item.Transaction)
+	case *snapshot.StepCommit:
+		return kindTransactions, named(item.Agent)
 	case *snapshot.TxnRollback:
 		return kindTransactions, named(item.Agent)
 	case *snapshot.Cut:

@@ -5,6 +5,7 @@ package archiveview
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"iter"
 	"math"
@@ -13,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Work locates the journals, and summarizes the inboxes, of selected agents.
+// Work locates the journals, and the step commits, and summarizes the inboxes, of selected agents.
 type Work struct {
 	view     View
 	agents   map[hawser.AgentID]*agentWork
@@ -23,6 +24,8 @@ type Work struct {
 type agentWork struct {
 	journal, lastMessage uint64
 	pending              map[uint64]int64
+	// commits locates the commits of the running step.
+	commits snapshot.Range
 }
 
 type locatedJournal struct {
@@ -75,6 +78,10 @@ func (w *Work) scan(ctx context.Context, withMessages bool) (isGrown bool, err e
 			if j := w.journals[item.Journal]; j != nil {
 				j.items.To = found.To
 			}
+		case *snapshot.StepCommit:
+			if a := w.agents[item.Agent]; a != nil && item.Cut == 0 {
+				a.commits = snapshot.Range{From: cmp.Or(a.commits.From, found.From), To: found.To}
+			}
 		}
 		return nil
 	})
@@ -123,6 +130,17 @@ func (w *Work) LastMessage(agent hawser.AgentID) uint64 {
 		}
 	}
 	return last
+}
+
+// StepCommits returns the encoded step commits that belong to a version of a selected agent.
+func (w *Work) StepCommits(ctx context.Context, version hawser.VersionRef) (items [][]byte, err error) {
+	err = eachOf(ctx, w.view, w.agents[version.Agent].commits, func(c *snapshot.StepCommit, _ snapshot.Range) error {
+		if c.Agent == version.Agent && c.BelongsTo(version.Number) {
+			items = append(items, snapshot.AppendItem(nil, c))
+		}
+		return nil
+	})
+	return items, err
 }
 
 // SeenEffect is an effect with its whole result, as a version sees it.

@@ -61,11 +61,13 @@ const (
 	kindTransactions
 	kindCuts
 	kindLogItems
+	kindStepCommits
 	kindCount
 )
 
 var kindNames = [kindCount]string{
 	"retention policies", "floors", "agents", "versions", "contents", "messages", "effects", "transactions", "cuts", "transaction logs",
+	"step commits",
 }
 
 // tally summarizes the items of an archive. The order of agents and of work items does not affect it,
@@ -150,6 +152,8 @@ func (t *tally) add(encoded []byte) error {
 		t.count(kindTransactions, 0, item)
 	case *snapshot.Cut, *snapshot.KeptInboxes, *snapshot.KeptMessage:
 		t.count(kindCuts, 0, item)
+	case *snapshot.StepCommit:
+		t.count(kindStepCommits, 0, item)
 	case *snapshot.TxnLog:
 		t.logs[item.Namespace] = *item
 	case *snapshot.TxnRollback:

@@ -15,6 +15,9 @@ import (
 
 // checkSupported returns an error if a node runs a release that cannot store all data of the archive.
 func checkSupported(ctx context.Context, a *snapshot.Archive, status client.Status) error {
+	if a.Header().Steps {
+		return checkMembers(status, table.Level11, "has format 7, which needs")
+	}
 	if a.Header().Fences {
 		return checkMembers(status, table.Level8, "has format 6, which needs")
 	}

@@ -24,7 +24,8 @@ var ErrDamaged = errors.New("nothing was restored")
 // RestoreOptions configures [Restore].
 type RestoreOptions struct {
 	Options
-	// Continues is the ID of the cluster whose clients switch to the restored cluster, or "".
+	// Continues is the ID of the cluster whose clients switch to the restored cluster, or "". If it is
+	// set, effects keep the idempotency keys of the archive's cluster.
 	Continues string
 	// WithoutAccess omits the tokens and rules. KeepOpen restores them, but does not enable access
 	// control.
@@ -171,9 +172,12 @@ type importer interface {
 
 // importAndCompare imports an archive, and completes the import if the cluster's data equals the
 // archive. It reports whether it could compare them; see [Restored].
-func (o Options) importAndCompare(ctx context.Context, conn importer, a *snapshot.Archive, access snapshot.Access) (bool, error) {
+func (o RestoreOptions) importAndCompare(ctx context.Context, conn importer, a *snapshot.Archive, access snapshot.Access) (bool, error) {
 	h, s := a.Header(), a.Summary()
-	start := client.ImportStart{Archive: a.SHA256(), Generation: h.Generation, Revision: h.Revision, Agents: s.Agents, Versions: s.Versions, Work: h.Work, Hold: true}
+	start := client.ImportStart{
+		Archive: a.SHA256(), Generation: h.Generation, Revision: h.Revision, Agents: s.Agents, Versions: s.Versions, Work: h.Work, Hold: true,
+		Cluster: h.ClusterID, KeepKeys: o.Continues != "",
+	}
 	sent := newTally(a)
 	imported, err := o.send(ctx, conn, start, a, access, sent)
 	if err != nil || !imported.Held {

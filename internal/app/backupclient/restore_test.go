@@ -104,7 +104,7 @@ func dropEachItem(t *testing.T, conn *client.Client, a *snapshot.Archive, access
 	t.Helper()
 	for drop := 0; ; drop++ {
 		to := &forgetful{Client: conn, drop: drop, archive: a}
-		_, err := Options{}.importAndCompare(t.Context(), unfinished{to}, a, access)
+		_, err := RestoreOptions{}.importAndCompare(t.Context(), unfinished{to}, a, access)
 		if !to.isDropped {
 			return
 		}

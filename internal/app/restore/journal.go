@@ -36,6 +36,9 @@ func (p *Plan) planWork(ctx context.Context, status client.Status) (err error) {
 		if err := p.relate(ctx, s, status.ClusterID); err != nil {
 			return err
 		}
+		if err := p.planCommits(ctx, s, status.FeatureLevel); err != nil {
+			return err
+		}
 	}
 	if status.FeatureLevel > 1 && status.FeatureLevel < table.Level7 { // a new cluster starts at level 1
 		if err := p.omitJournals(); err != nil {
@@ -99,7 +102,7 @@ func (p *Plan) restoreJournal(ctx context.Context, s *Step) (client.SaveOption, 
 	if err != nil {
 		return nil, err
 	}
-	journal := client.ArchivedJournal{Version: s.own, LastMessage: p.work.LastMessage(s.From)}
+	journal := client.ArchivedJournal{Version: s.own, LastMessage: p.work.LastMessage(s.From), StepCommits: s.commits}
 	if len(later) > 0 {
 		journal.LastMessage += skippedMessages
 	}

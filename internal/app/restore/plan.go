@@ -77,6 +77,8 @@ type Step struct {
 	sourceHead uint64
 	// withJournal ties the save to the restored journal. It may be nil.
 	withJournal client.SaveOption
+	// commits holds the encoded step commits that belong to the version, and that To may lack.
+	commits [][]byte
 }
 
 // IsUnchanged reports whether the step saves nothing, because the agent has the version already, or
@@ -88,7 +90,7 @@ func (s *Step) IsUnchanged() bool {
 	}
 	hasStaleTags := layout.HasDerivedTags(s.To.ID.Name) && len(v.Tags) > 0 && !slices.Equal(head.Tags, v.Tags)
 	continuesAlike := client.Finished(*head) == client.Finished(v) && head.Labels[hawser.LabelWake] == v.Labels[hawser.LabelWake]
-	isSame := head.SHA256 == v.SHA256 && head.Schema == v.Schema && continuesAlike && !hasStaleTags
+	isSame := head.SHA256 == v.SHA256 && head.Schema == v.Schema && continuesAlike && !hasStaleTags && len(s.commits) == 0
 	return isSame || layout.IsBookkeeping(s.To.ID.Name)
 }
 

@@ -66,7 +66,7 @@ type loader struct {
 func (l *loader) take(item snapshot.Item) error {
 	switch item := item.(type) {
 	case *snapshot.Segment, *snapshot.Content, *snapshot.Part, *snapshot.Session, *snapshot.TxnLog, *snapshot.TxnRollback, *snapshot.Decision,
-		*snapshot.KeptInboxes, *snapshot.KeptMessage:
+		*snapshot.KeptInboxes, *snapshot.KeptMessage, *snapshot.StepCommit:
 		return nil
 	case *snapshot.Agent:
 		l.head = item.Live

@@ -34,7 +34,7 @@ func sample() []snapshot.Item {
 		&snapshot.Journal{Number: 2, Owner: second, Parent: 1, Position: 2}, &snapshot.Effect{Journal: 2, Sequence: 2},
 		&snapshot.Effect{Result: []byte("more"), Journal: 2, Sequence: 2, Continues: true},
 		&snapshot.Transaction{}, &snapshot.Cut{},
-		&snapshot.TxnLogMarker{}, &snapshot.TxnLog{}, &snapshot.TxnRollback{}, &snapshot.Decision{},
+		&snapshot.TxnLogMarker{}, &snapshot.TxnLog{}, &snapshot.TxnRollback{}, &snapshot.Decision{}, &snapshot.StepCommit{Agent: second},
 	}
 }
 

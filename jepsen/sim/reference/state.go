@@ -148,6 +148,8 @@ func (b *builder) add(item snapshot.Item) error {
 		} else {
 			b.put(key{kind: kindInbox, agent: item.ID}, item)
 		}
+	case *snapshot.TxnLogMarker: // a restored cluster has its own idempotency keys, unless it continues its source
+		b.put(key{kind: "marker of the transaction logs"}, &snapshot.TxnLogMarker{Fences: item.Fences, Steps: item.Steps})
 	case *snapshot.Journal:
 		b.journals[item.Number] = &journal{Journal: *item}
 	case *snapshot.Effect:
@@ -173,8 +175,6 @@ func keyOf(item snapshot.Item) (key, error) {
 		return key{kind: "session", name: item.Namespace + "/" + item.ID.String()}, nil
 	case *snapshot.Transaction:
 		return key{kind: kindTxn, name: item.ID.String(), number: item.BegunAt}, nil
-	case *snapshot.TxnLogMarker:
-		return key{kind: "marker of the transaction logs"}, nil
 	case *snapshot.TxnLog:
 		return key{kind: kindTxnLog, name: item.Namespace}, nil
 	case *snapshot.TxnRollback:
@@ -187,6 +187,8 @@ func keyOf(item snapshot.Item) (key, error) {
 		return key{kind: "kept inboxes", agent: item.Agent}, nil
 	case *snapshot.KeptMessage:
 		return key{kind: "kept message", agent: item.Agent, name: fmt.Sprint("cut at ", item.Cut), number: item.Number}, nil
+	case *snapshot.StepCommit:
+		return key{kind: "step commit", agent: item.Agent, name: fmt.Sprintf("%x %x", item.Scope, item.Call), number: item.Cut}, nil
 	case *snapshot.Token:
 		return key{kind: "token", name: fmt.Sprintf("%x", item.ID)}, nil
 	case *snapshot.Rule:

@@ -162,6 +162,8 @@ type totalsView struct {
 	Rules        uint64  `json:"rules"`
 	// Decisions counts the entries of the transaction logs.
 	Decisions uint64 `json:"decisions"`
+	// StepCommits counts the commits of running steps, and their copies in cuts.
+	StepCommits uint64 `json:"step_commits"`
 }
 
 // EntryView is the JSON form of an agent in an archive.
@@ -190,7 +192,7 @@ func viewArchive(path string, a *snapshot.Archive, s snapshot.Summary, key strin
 			Oldest: cmdutil.FormatTimestamp(s.Oldest), Newest: cmdutil.FormatTimestamp(s.Newest), Segments: s.Segments, Contents: s.Contents,
 			Policies: s.Policies, Floors: s.Floors, Transactions: s.Transactions, Locks: s.Locks, Leases: s.Leases,
 			Messages: s.Messages, Sessions: s.Sessions, Effects: s.Effects, Cuts: s.Cuts, WorkBytes: s.WorkBytes,
-			Tokens: s.Tokens, Rules: s.Rules, Decisions: s.Decisions,
+			Tokens: s.Tokens, Rules: s.Rules, Decisions: s.Decisions, StepCommits: s.StepCommits,
 		},
 	}
 }
@@ -250,7 +252,7 @@ func inspectTable(env *cmdutil.Env, a *snapshot.Archive, s snapshot.Summary, key
 		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
 		"oldest", cmdutil.FormatTime(s.Oldest), "newest", cmdutil.FormatTime(s.Newest), "policies", cmdutil.FormatNonZero(s.Policies),
 		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", cmdutil.FormatUint(s.Transactions),
-		"logged decisions", decisions,
+		"logged decisions", decisions, "step commits", cmdutil.FormatNonZero(s.StepCommits),
 		"locks", cmdutil.FormatUint(s.Locks), "leases", cmdutil.FormatUint(s.Leases), "tokens", cmdutil.FormatNonZero(s.Tokens), "rules", cmdutil.FormatNonZero(s.Rules))
 	if err != nil {
 		return err

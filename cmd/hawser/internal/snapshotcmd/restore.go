@@ -25,9 +25,9 @@ access control enabled, the restore enables it too, and you then need a token.
 
 The new cluster has its own ID, so running clients of the old cluster do not use it. If
 the new cluster replaces the old cluster, add "--continues archive" to make those
-clients switch over. --continues also accepts the ID that "hawser cluster status" shows.
-You can add the flag later, by repeating the command with the same archive. For a test
-copy, omit the flag.
+clients switch over, and to keep the idempotency keys of effects. --continues also accepts
+the ID that "hawser cluster status" shows. You can add the flag later, by repeating the
+command with the same archive. For a test copy, omit the flag.
 
 With --agent or --prefix, the command brings back states in a running cluster, and does
 not undo work. Warnings name what happens again; on a terminal, the command asks before

@@ -276,8 +276,8 @@ func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snaps
 	}
 	err := env.Printf("%s\n", strings.Join(lines, "\n"))
 	if view.Continues == "" && !view.DryRun && a.Header().Whole() { // a copy of one namespace does not replace its cluster
-		cmdutil.Notef(env.Stderr, "clients of the archive's cluster do not use this cluster; if this cluster is the replacement,\n"+
-			"repeat the command with --%s %s\n", flagContinues, continuesArchive)
+		cmdutil.Notef(env.Stderr, "clients of the archive's cluster do not use this cluster, and new effects get other idempotency keys;\n"+
+			"if this cluster is the replacement, repeat the command with --%s %s\n", flagContinues, continuesArchive)
 	}
 	return err
 }
