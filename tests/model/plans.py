@@ -24,6 +24,7 @@ SUBJECTS = {
     "served": 2,
     "crews": 2,
     "payments": 2,
+    "wallets": 2,
     "repeats": 3,
     "graphs": 4,
     "server": 1,

@@ -130,3 +130,6 @@ console-large: ## say how long the web console takes with 100,000 agents and 20,
 
 votes: ## compare the costs of a transfer under Run, and among 1,000 and AGENTS (100000) sleeping accounts
 	$(GO) test -count=1 -v -timeout 30m -run '^TestVoteCosts$$' ./tests/trials -args -votes.accounts=$(or $(AGENTS),100000)
+
+payments: ## 16 naive agents make PAYMENTS (3000) mutual payments through errors and kills; ONLY selects languages, and NODES and CLIENTS name a release
+	bash tests/trials/payments.sh '$(PYTHON_DIR)' $(if $(PAYMENTS),--payments $(PAYMENTS)) $(if $(SEED),--seed $(SEED)) $(ONLY)
