@@ -83,5 +83,5 @@ def check_findings(undone: set[str], known: set[str], findings: list[dict[str, A
 
 
 def warnings_in(log: str) -> list[str]:
-    """Return the warnings about steps and transactions."""
-    return re.findall(r"a (?:step wrote|step has changed|repeated step).*", log)
+    """Return the warnings about commits that a repeated step has skipped."""
+    return re.findall(r"a repeated step.*", log)

@@ -29,7 +29,6 @@ class Order:
     to: str
     amount: int
     stops: list[dict[str, str]]
-    kind: str
 
 
 class Director:
@@ -48,10 +47,10 @@ class Director:
         """The member whose steps save a state that its check rejects."""
         self.rolled_back: set[str] = set()
 
-    def add_order(self, order: dict[str, Any], kind: str = "pay") -> None:
-        name = f"order-{next(self._numbers)}"
+    def add_order(self, order: dict[str, Any], kind: str = "order") -> None:
+        name = f"{kind}-{next(self._numbers)}"
         stops = list(order.get("stops", []))
-        self._orders.append(Order(name, order["by"], order["to"], order["amount"], stops, kind))
+        self._orders.append(Order(name, order["by"], order["to"], order["amount"], stops))
 
     def until(self, goal: str, is_reached: Callable[[], object]) -> None:
         """Respond to reports until a condition holds."""
@@ -118,7 +117,7 @@ class Director:
         is_due = report.agent == self.held or time.monotonic() > report.since + MAX_IDLE
         if order:
             job = {"name": order.name, "to": order.to, "amount": order.amount}
-            self._crew.respond(report, order.kind, order=job)
+            self._crew.respond(report, "pay", order=job)
         elif is_due or report.agent in self._crew.served or report.value["mark"] != self._mark:
             kind = "spoil" if report.agent == self.spoiler else "rest"
             self._crew.respond(report, kind, mark=self._mark)

@@ -102,11 +102,8 @@ class _Player:
     def _careless(self, event: Event) -> None:
         name = event["by"]
         self._director.add_order(event, "careless")
-        txn = self._director.settle()[name]["receipts"][-1]["txn"]
-        warnings = audit.warnings_in(self._crew.new_output(name))
-        is_named = [txn in warning and "/latest/0" in warning for warning in warnings] == [True]
-        audit.require(is_named, "warning", f"{name} has lost a write, with the warnings {warnings}")
-        self._crew.restart(name)  # a process warns once for each path
+        latest = self._director.settle()[name]["latest"][0]
+        audit.require(latest["order"] == "seen", "reference", f"{name} has lost a write to {latest}")
 
     def _spoil(self, event: Event) -> None:
         name = event["by"]

@@ -47,7 +47,7 @@ async function step(turn) {
   const order = state.open;
   const latest = state.latest[0];
   await pay(turn, order);
-  if (job.kind === "careless") latest.order = "seen";
+  if (order.name.startsWith("careless")) latest.order = "seen";
   order.paid = state.last_paid === order.number;
   if (order.paid) for (const part of held) part.sum += order.amount;
   state.ledger.push(order);

@@ -45,7 +45,7 @@ def step(turn: Turn[Any]) -> None:
 
     order, latest = state["open"], state["latest"][0]
     pay(turn, order)
-    if job["kind"] == "careless":
+    if order["name"].startswith("careless"):
         latest["order"] = "seen"
     order["paid"] = state["last_paid"] == order["number"]
     for part in held if order["paid"] else []:

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -35,7 +36,7 @@ func (m member) step(ctx context.Context, t *agent.Turn[state]) error {
 	if err := m.pay(ctx, s, *o); err != nil {
 		return err
 	}
-	if j.Kind == "careless" {
+	if strings.HasPrefix(o.Name, "careless") {
 		latest.Order = "seen"
 	}
 	o.Paid = s.LastPaid == o.Number
