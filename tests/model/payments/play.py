@@ -103,7 +103,9 @@ class _Player:
         name = event["by"]
         self._director.add_order(event, "careless")
         latest = self._director.settle()[name]["latest"][0]
-        audit.require(latest["order"] == "seen", "reference", f"{name} has lost a write to {latest}")
+        audit.require(
+            latest["order"] == "seen", "reference", f"{name} has lost a write to {latest}"
+        )
 
     def _spoil(self, event: Event) -> None:
         name = event["by"]

@@ -41,7 +41,7 @@ class Account:
     credits: int
     commits: int
     notes: list[int]  # the ids of the operations that have written through a reference
-    done: list[int]  # the ids of the jobs
+    done: list[int]  # the ids of the jobs, and of the operations whose questions it has answered
 
     @classmethod
     def of(cls, state: State) -> Account:
@@ -78,6 +78,8 @@ class Books:
             own.credits -= op.get("fee", 0)
             if op["kind"] == "hold":
                 own.notes.append(op["id"])
+            elif op["kind"] == "ask":
+                self.accounts[op["to"]].done += [op["id"]] * op.get("copies", 1)
             elif op["kind"] == "pay":
                 for _ in range(op.get("copies", 1)):
                     self.commit(op.get("from", job["by"]), -op["amount"])

@@ -13,7 +13,7 @@ from model.wallets.books import Job, Op, walk
 
 OPTIONAL = {"stops", "served", "from", "effect", "client", "copies", "cards"}
 LANGUAGES = ["python", "go", "typescript"]
-FEATURES = ["twice", "effect", "client", "others", "cards", "fee", "keep", "hold", "save"]
+FEATURES = ["twice", "effect", "client", "others", "cards", "fee", "keep", "hold", "save", "ask"]
 FAULTS = ["fail", "kill", "evict", "deposit", "fork"]
 CARD_CHANGES = ["edit", "copy", "rotate"]
 # Amounts are multiples of UNIT, and the fees of a step add up to less. So a step never writes the
@@ -56,6 +56,11 @@ class Jobs:
         return ops
 
     def _waits(self, by: str) -> list[Op]:
+        later = [name for name in self._names if name > by]  # a cycle of questions would block
+        if later and self._has("ask"):
+            return [
+                {"kind": "ask", "to": self._rng.choice(later), "copies": self._rng.randint(1, 3)}
+            ]
         if self._rng.random() < 0.3:
             return [{"kind": "think"}]
         payment = self._payment(by)

@@ -21,8 +21,13 @@ async function report(agent, at, value) {
 }
 
 async function step(turn) {
-  const job = turn.state.open ?? (await turn.receive())?.json();
-  if (!job) return;
+  let job = turn.state.open;
+  if (!job) {
+    const message = await turn.receive();
+    if (!message) return;
+    job = message.json();
+    turn.answer(message, "yes");
+  }
   await report(turn.agent.name, "begin", job.id);
   for (const [index, op] of job.ops.entries()) {
     if (op.kind === "save") turn.state.open = { id: job.id, ops: job.ops.slice(index + 1) };
@@ -44,6 +49,7 @@ const operations = {
     return turn.effect(String(op.id), call, { onUnknown: "retry" });
   },
   think: (turn, op) => turn.wait(() => report(turn.agent.name, "inside", op.id)),
+  ask: (turn, { id, to, copies = 1 }) => turn.wait(() => inParallel(copies, () => turn.ask(to, { id, ops: [] }))),
   fee(turn, op) {
     turn.state.credits -= op.fee;
   },
@@ -64,8 +70,11 @@ const operations = {
 async function pay(turn, { from = turn.agent.name, to, amount, cards = "", client, copies }) {
   const changes = { [from]: { change: -amount, cards }, [to]: { change: amount, cards } };
   if (!client && !copies) return turn.transact(changes);
-  const calls = () => Array.from({ length: copies ?? 1 }, () => hawser.transact(changes));
-  for (const result of await turn.wait(() => Promise.allSettled(calls()))) {
+  return turn.wait(() => inParallel(copies ?? 1, () => hawser.transact(changes)));
+}
+
+async function inParallel(length, call) {
+  for (const result of await Promise.allSettled(Array.from({ length }, call))) {
     if (result.status === "rejected") throw result.reason;
   }
 }

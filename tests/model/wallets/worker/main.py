@@ -33,6 +33,7 @@ def step(turn: Turn[Any]) -> None:
         if not message:
             return
         job = message.json()
+        turn.answer(message, "yes")
     report(turn.agent.name, "begin", job["id"])
     for index, op in enumerate(job["ops"]):
         if op["kind"] == "save":
@@ -51,6 +52,9 @@ def perform(turn: Turn[Any], op: Op) -> None:
                 pay(turn, op)
         case "think":
             turn.wait(report, turn.agent.name, "inside", op["id"])
+        case "ask":
+            question = {"id": op["id"], "ops": []}
+            turn.wait(in_parallel, op.get("copies", 1), lambda: turn.ask(op["to"], question))
         case "fee":
             turn.state["credits"] -= op["fee"]
         case "keep":

@@ -6,6 +6,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 	"sync"
 
@@ -71,6 +72,7 @@ func (a attempt) nextJob(ctx context.Context) (job, error) {
 	if err != nil {
 		return job{}, err
 	}
+	a.turn.Answer(m, []byte(`"yes"`))
 	return client.DecodeJSON[job](m.Payload)
 }
 
@@ -94,6 +96,12 @@ func (a attempt) apply(ctx context.Context, op operation) error {
 	case "think":
 		name := t.Name()
 		return t.Wait(ctx, func(ctx context.Context) error { return report(ctx, name, "inside", op.ID) })
+	case "ask":
+		question := fmt.Appendf(nil, `{"id":%d,"ops":[]}`, op.ID)
+		return t.Wait(ctx, inParallel(max(op.Copies, 1), func(ctx context.Context) error {
+			_, err := t.Ask(ctx, op.To, question)
+			return err
+		}))
 	case "fee":
 		t.State.Credits -= op.Fee
 	case "keep":
