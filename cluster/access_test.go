@@ -277,6 +277,16 @@ func TestAccess_InnerOperationsAreCheckedSeparately(t *testing.T) {
 				}
 				return stream.Recv()
 			},
+			"transaction of a step": func() (proto.Message, error) {
+				stream, err := hawserv1.NewTransactionsClient(conn).Transact(t.Context(), &hawserv1.TransactRequest{
+					Id: &hawserv1.TransactionID{Namespace: "default", Id: "t"}, Participants: []*hawserv1.TransactionTask{{Agent: own}},
+					Step: &hawserv1.TransactionStep{Agent: foreign, Fence: 1, Scope: "messages/"},
+				})
+				if err != nil {
+					return nil, err
+				}
+				return stream.Recv()
+			},
 			"cut": func() (proto.Message, error) {
 				return cuts.MakeCut(t.Context(), &hawserv1.MakeCutRequest{Name: own, Agents: []string{"crew/a", "crew2/a"}})
 			},

@@ -131,8 +131,8 @@ type claiming struct {
 	EndLease  *nonce `header:"Hawser-End-Lease" doc:"the id of a lease to end atomically with the save. The lease must hold the claim in Hawser-Fence, and nothing else. Needs feature level 4"`
 	IfUnowned bool   `header:"Hawser-If-Unowned" doc:"true: save without a fence, even if the agent was claimed before, but fail with busy while it has an owner. Needs feature level 4"`
 
-	KeepCommits  bool   `header:"Hawser-Keep-Commits" doc:"true: the save does not end the agent's step. Otherwise a save with a fence forgets the commits of that step"`
-	ForgetScopes scopes `header:"Hawser-Forget-Scope" doc:"with Hawser-Keep-Commits, a percent-encoded scope whose commits the save forgets nevertheless; repeatable"`
+	KeepCommits  bool   `header:"Keep-Commits" doc:"true: the save does not end the agent's step. Otherwise a save with a fence forgets the commits of that step"`
+	ForgetScopes scopes `header:"Forget-Scope" doc:"with Keep-Commits, a percent-encoded scope whose commits the save forgets nevertheless; repeatable"`
 }
 
 // applyTo returns a context whose saves obey the request's headers.

@@ -53,9 +53,9 @@ func TestStepTransaction(t *testing.T) {
 		}
 
 		first, second := pay("effect/a,b"), pay("effect/c")
-		save("Hawser-Keep-Commits: true")
+		save("Keep-Commits: true")
 		repeat("effect/a,b", first)
-		save("Hawser-Keep-Commits: true", "Hawser-Forget-Scope: other, effect%2Fa%2Cb")
+		save("Keep-Commits: true", "Forget-Scope: other, effect%2Fa%2Cb")
 		repeat("effect/c", second)
 		pay("effect/a,b")
 
