@@ -70,10 +70,8 @@ type position struct {
 	// schema is the schema of head.
 	schema string
 	// hasState is set once the program has restored or saved through the handle, so that its next
-	// state may be based on an earlier one.
+	// state may be based on an earlier one. Only the program's own restore or write then changes head.
 	hasState bool
-	// skipped is set if the handle has moved to head although the program has not seen that version.
-	skipped hazard
 }
 
 // fence returns the fencing token for a write: given if it is nonzero, and otherwise the token from
@@ -151,7 +149,7 @@ func (a *Agent) adopt(ctx context.Context, v hawser.Version, generation hawser.G
 	if generation == p.generation && v.Number < p.seen {
 		return
 	}
-	if p.head != v.Parent || p.skipped != "" { // a callback may have built on a version that only it has seen
+	if p.head != v.Parent { // a callback may have built on a version that only it has seen
 		a.recordHead(ctx, positionAt(v, generation))
 		return
 	}
@@ -168,6 +166,21 @@ func positionAt(v hawser.Version, generation hawser.Generation) position {
 	if own, err := strconv.ParseUint(v.Labels[labelLastSave], 10, 64); err == nil && own < v.Number {
 		p.byTxns = v.Number - own
 	}
+	return p
+}
+
+// learn returns the position of a handle that has learned of the head in next, without its state. A handle
+// that has a state keeps its head, so that a save of that state conflicts with the versions in between.
+func (p position) learn(next position) position {
+	if !p.hasState {
+		next.hasState = false
+		return next
+	}
+	if p.head != 0 && p.generation != next.generation { // the numbers of two generations are unrelated
+		return p
+	}
+	p.seen, p.byTxns = next.seen, next.byTxns
+	p.generation, p.size = next.generation, next.size
 	return p
 }
 

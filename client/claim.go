@@ -25,11 +25,12 @@ type Claim struct {
 	head  *hawser.Version
 }
 
-// Claim blocks until this process owns the agent, or ctx ends. The agent need not exist. Claim
-// moves the handle to the head at the time of the grant, as Restore would, so the first save
-// follows the previous owner's last save. Call Restore if you need the state. If the claim moves
-// the handle away from a version that the program has restored or saved, a save without another
-// Restore logs a warning, once per agent.
+// Claim blocks until this process owns the agent, or ctx ends. The agent need not exist. Call Restore
+// if you need the state.
+//
+// If the program has restored or saved through the handle, the handle stays at that version. A save
+// then fails with a *hawser.ConflictError if another writer has saved since; restore after Claim, or
+// save with [Overwrite]. Any other handle moves to the head at the time of the grant.
 //
 // The wait lasts through outages of the cluster and pauses of this process, but the caller may lose
 // its place in the queue. Claim fails instead if the client has never reached the cluster, or if a
@@ -64,7 +65,7 @@ func (a *Agent) Claim(ctx context.Context, opts ...HoldOption) (*Claim, error) {
 	return a.newClaim(h), nil
 }
 
-// newClaim returns the Claim for the granted hold h, and moves the handle to the grant's head. The
+// newClaim returns the Claim for the granted hold h, and reports the grant's head to the handle. The
 // caller holds the handle's lock.
 func (a *Agent) newClaim(h *hold) *Claim {
 	c := &Claim{hold: h, agent: a}
@@ -75,19 +76,8 @@ func (a *Agent) newClaim(h *hold) *Claim {
 		c.head, p = &head, positionAt(head, generation)
 		p.seen = h.grant.GetSeen()
 	}
-	a.setPosition(a.position().afterClaim(p))
+	a.setPosition(a.position().learn(p))
 	return c
-}
-
-// afterClaim returns the position of a handle that a claim moves from p to next. A claim returns no
-// state, so the program knows no more than before.
-func (p position) afterClaim(next position) position {
-	next.hasState, next.skipped = p.hasState, p.skipped
-	moved := next.head != p.head || p.head != 0 && next.generation != p.generation
-	if p.hasState && moved {
-		next.skipped = skippedByClaim
-	}
-	return next
 }
 
 func claimOf(id hawser.AgentID) hawser.Resource {
@@ -222,7 +212,7 @@ func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
 	case !errors.Is(err, hawser.ErrNotFound) && !errors.Is(err, hawser.ErrCorrupt):
 		return nil, err
 	}
-	a.setPosition(a.position().afterClaim(reader.position()))
+	a.setPosition(a.position().learn(reader.position()))
 	a.absence.Store(reader.absence.Load())
 	c.ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	return c, nil

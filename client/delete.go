@@ -127,7 +127,7 @@ func (a *Agent) sendDelete(ctx context.Context, id hawser.RequestID, o *writeOpt
 
 // Undelete restores an agent that was deleted within the last 7 days, with all its versions, pins
 // and effects. Its unconsumed messages are not restored. Undelete returns the newest version, even
-// if the agent was not deleted.
+// if the agent was not deleted. It moves the handle only as [Agent.Claim] does.
 //
 // If a new agent has the same name, the deleted versions are restored before the new ones, and the
 // head does not change. Use [Agent.Rollback] or [Agent.Fork] to continue from a deleted version.
@@ -146,7 +146,7 @@ func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 		return hawser.Version{}, err
 	}
 	v := wire.VersionFromProto(resp.GetVersion())
-	a.setPosition(positionAt(v, hawser.Generation(resp.GetHeader().GetGeneration())))
+	a.setPosition(a.position().learn(positionAt(v, hawser.Generation(resp.GetHeader().GetGeneration()))))
 	return v, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
@@ -131,7 +132,7 @@ func (a *Agent) Effect(
 	case !may:
 		return recordedResult(e, policy)
 	}
-	result, err := run(ctx, e.Key)
+	result, err := a.runEffect(ctx, e, run)
 	if failed, ok := errors.AsType[notDoneError](err); ok {
 		return nil, errors.Join(err, r.record(ctx, a, &hawserv1.EffectEnd{Id: id, Failed: true, Reason: reasonOf(failed.error)}, o))
 	}
@@ -142,6 +143,13 @@ func (a *Agent) Effect(
 		return result, fmt.Errorf("effect %q ran, but its result was not recorded: %w", id, err)
 	}
 	return result, nil
+}
+
+// runEffect calls the function of an effect. Within a step, the function's transactions belong to the effect.
+func (a *Agent) runEffect(ctx context.Context, e hawser.Effect, run func(ctx context.Context, key string) ([]byte, error)) ([]byte, error) {
+	ctx, leave := stepping.EnterEffect(ctx, a.id, e.ID)
+	defer leave()
+	return run(ctx, e.Key)
 }
 
 // recordedResult returns the recorded result of an effect that must not run, or an error that describes its
@@ -167,6 +175,7 @@ func (a *Agent) BeginEffect(ctx context.Context, id string, policy hawser.Effect
 	}
 	if e, run, err = a.beginEffect(ctx, id, policy, effectOptionsOf(opts)); run {
 		watchdog.Track(ctx).Begun(a.id.String() + " " + id)
+		stepping.BeginEffect(ctx, a.id, id)
 	}
 	return e, run, err
 }
@@ -215,6 +224,7 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 		return e, err
 	}
 	defer watchdog.Track(ctx).Finished(a.id.String() + " " + end.GetId())
+	stepping.EndEffect(ctx, a.id, end.GetId())
 	req := &hawserv1.FinishEffectRequest{Agent: wire.AgentToProto(a.id), End: end, Fence: a.fence(o.fence), Generation: a.client.generation.Load()}
 	if o.nonce != (hawser.Nonce{}) {
 		if req.Nonce = o.nonce[:]; len(end.GetResult()) > hawser.MaxEffectResult {

@@ -47,8 +47,9 @@ type Participant struct {
 	// Schema and ContentType are recorded with the versions that transactions create, like the
 	// options [Schema] and [ContentType] of a save.
 	Schema, ContentType string
-	// KeepPosition stops transactions from moving the handle although Commit is set; see
-	// [Claim.Participate]. Set it unless Commit updates the state that the program saves.
+	// KeepPosition has no effect.
+	//
+	// Deprecated: A transaction never moves the handle; see [Claim.Participate].
 	KeepPosition bool
 }
 
@@ -112,12 +113,8 @@ func VoteNo(reason string) error { return &voteNoError{reason} }
 //
 // A transaction does not move the handle, and neither does a callback that reads its result. A
 // save that is based on a version before the transaction therefore fails with a
-// *hawser.ConflictError; restore, and try again.
-//
-// The exception is a participant with Commit and without KeepPosition, which may keep the program's
-// state current in Commit. The handle then follows each transaction. A save that relies on this can
-// overwrite a commit, so it logs a warning, once per agent. A save with [ExpectVersion] is always
-// safe.
+// *hawser.ConflictError; restore, and try again. A program that keeps its state current in Commit
+// stores the callback's version with that state, unless it is 0, and saves with [ExpectVersion].
 //
 // Between a yes vote and the decision, other writes to the agent fail with *hawser.TxnLockedError.
 func (c *Claim) Participate(ctx context.Context, p Participant) error {
@@ -148,9 +145,11 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	if p.Prepare == nil {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "participate", Key: a.id.String(), Msg: "a Prepare function is required"}
 	}
+	ctx, leave := stepping.Outside(ctx) // a callback is no part of a step, even if a step has started the participant
+	defer leave()
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, agentKey{}, a.id))
 	defer cancel(nil)
-	view := a.newView(ctx, p)
+	view := a.newView(ctx)
 	ctx = context.WithValue(ctx, viewKey{a}, view)
 	a.view.Store(view)
 	defer a.view.CompareAndSwap(view, nil)

@@ -17,11 +17,8 @@ type participantView struct {
 	agent *Agent
 	// goroutine runs the callbacks.
 	goroutine string
-	// movesHandle is set if the program may keep its state current in Commit.
+	// movesHandle is set for package agent, which applies every commit to the state that it saves.
 	movesHandle bool
-	// hazard is logged by a save that relies on movesHandle. It is empty for package agent, which is
-	// known to keep its state current.
-	hazard hazard
 	// restored is the last head that a callback has seen. The handle's lock guards it.
 	restored uint64
 }
@@ -29,12 +26,8 @@ type participantView struct {
 // viewKey is the context key of a handle's participantView.
 type viewKey struct{ agent *Agent }
 
-func (a *Agent) newView(ctx context.Context, p Participant) *participantView {
-	v := &participantView{agent: a, goroutine: stepping.Goroutine(), movesHandle: p.Commit != nil && !p.KeepPosition}
-	if !stepping.AppliesCommits(ctx, a.id) {
-		v.hazard = skippedByTxn
-	}
-	return v
+func (a *Agent) newView(ctx context.Context) *participantView {
+	return &participantView{agent: a, goroutine: stepping.Goroutine(), movesHandle: stepping.AppliesCommits(ctx, a.id)}
 }
 
 // viewOf returns the view of the handle's participant if the caller is one of its callbacks, and
@@ -43,8 +36,8 @@ func (a *Agent) viewOf(ctx context.Context) *participantView {
 	if v, ok := ctx.Value(viewKey{a}).(*participantView); ok {
 		return v
 	}
-	// A view without a hazard belongs to package agent, whose saves need not pay for this check.
-	if v := a.view.Load(); v != nil && v.hazard != "" && v.goroutine == stepping.Goroutine() {
+	// The saves of package agent need not pay for this check.
+	if v := a.view.Load(); v != nil && !v.movesHandle && v.goroutine == stepping.Goroutine() {
 		return v
 	}
 	return nil
@@ -59,7 +52,6 @@ func (v *participantView) observe(next position) {
 		return
 	case v.movesHandle:
 		p = next
-		p.skipped = v.hazard
 	case sameGeneration || p.generation == 0:
 		p.seen, p.byTxns = next.seen, next.byTxns
 		p.generation, p.size = next.generation, next.size
@@ -79,12 +71,12 @@ func (a *Agent) recordHead(ctx context.Context, next position) {
 }
 
 // recordRead records that the program has restored a version by its number. If the handle is at
-// that version, the next save overwrites nothing that the program has not seen.
+// that version, the program has the handle's state.
 func (a *Agent) recordRead(ctx context.Context, number uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if number == a.pos.head && a.viewOf(ctx) == nil {
-		a.pos.hasState, a.pos.skipped = true, ""
+		a.pos.hasState = true
 	}
 }
 
@@ -98,7 +90,7 @@ func (a *Agent) resolveCondition(ctx context.Context, op string, o *writeOptions
 		return err
 	}
 	p := a.position()
-	if v := a.viewOf(ctx); v != nil && v.restored == p.seen && (v.restored > p.head || p.skipped != "") {
+	if v := a.viewOf(ctx); v != nil && v.restored == p.seen && v.restored > p.head {
 		o.condition, o.expect = conditionVersion, v.restored
 	}
 	return nil

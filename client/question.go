@@ -98,10 +98,8 @@ type Questions struct {
 	scanned bool
 	found   map[hawser.MessageID]hawser.Message
 	newest  uint64
-	// answered counts how often each question, identified by its hash, has been answered.
-	answered map[hawser.Hash]int
-	// inFlight counts the calls that wait for each question.
-	inFlight map[hawser.MessageID]int
+	// asked numbers the equal questions, identified by their hash, that are in flight or answered.
+	asked    stepping.Occurrences[hawser.Hash]
 	taken    []uint64
 	sessions map[hawser.SessionID]struct{}
 }
@@ -110,8 +108,7 @@ type Questions struct {
 func (c *Claim) Questions() *Questions {
 	return &Questions{
 		claim: c, base: c.agent.position().lastSave(), scanSem: make(chan struct{}, 1),
-		answered: make(map[hawser.Hash]int), sessions: make(map[hawser.SessionID]struct{}),
-		inFlight: make(map[hawser.MessageID]int),
+		sessions: make(map[hawser.SessionID]struct{}),
 	}
 }
 
@@ -122,8 +119,8 @@ func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().
 // Ask sends a question to an agent in the same namespace, and waits for the answer until ctx ends,
 // even if the recipient changes owners. After an error, asking the same question again resumes the
 // wait without resending it. After the deadline of ctx, Ask reads the inbox once more, for up to 5 s,
-// so that it returns an answer that arrived in time. Equal concurrent questions to one agent share one
-// answer, and cause a warning.
+// so that it returns an answer that arrived in time. Each call asks its own question, even while an equal
+// one is in flight.
 //
 // The error matches hawser.ErrNotFound if no process runs the recipient and it does not exist or
 // has finished, and hawser.ErrRefused if an operator has dropped the question. Other errors are
@@ -165,14 +162,9 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	}
 	digest := m.digest()
 	q.mu.Lock()
-	id, answer, ok := q.findLocked(digest)
-	q.inFlight[id]++
-	isShared := q.inFlight[id] > 1
+	occurrence := q.asked.Take(digest)
+	id, answer, ok := q.findLocked(digest, occurrence)
 	q.mu.Unlock()
-	defer q.leave(id)
-	if isShared { // separate ids would not help, because a repeated step could swap the answers
-		q.warnOfShared(ctx, m.to)
-	}
 	if ok {
 		return answer, nil
 	}
@@ -192,12 +184,13 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 			answer, err = arrived, nil
 		}
 	}
-	if err != nil {
-		return hawser.Message{}, unanswered(ctx, m.to, err)
-	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.takeLocked(digest, answer)
+	if err != nil {
+		q.asked.Return(digest, occurrence) // the next equal call resumes the wait
+		return hawser.Message{}, unanswered(ctx, m.to, err)
+	}
+	q.takeLocked(answer)
 	return answer, nil
 }
 
@@ -233,30 +226,19 @@ func (q *Questions) scanInbox(ctx context.Context) error {
 
 // findLocked returns the id of a question, and its answer if the inbox scan found one. The id is
 // deterministic, so any owner that asks the same question from the same version gets the same id.
-// Asking again after an answer yields a new id.
-func (q *Questions) findLocked(digest hawser.Hash) (id hawser.MessageID, answer hawser.Message, ok bool) {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", digest, q.base, q.answered[digest]))
+func (q *Questions) findLocked(digest hawser.Hash, occurrence int) (id hawser.MessageID, answer hawser.Message, ok bool) {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", digest, q.base, occurrence))
 	id = hawser.MessageID{Session: hawser.SessionID(sum[:len(id.Session)]), Sequence: 1}
 	q.sessions[id.Session] = struct{}{}
 	if answer, ok = q.found[id]; ok {
-		q.takeLocked(digest, answer)
+		q.takeLocked(answer)
 	}
 	return id, answer, ok
 }
 
-// leave records that a call no longer waits for a question.
-func (q *Questions) leave(id hawser.MessageID) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.inFlight[id]--
-}
-
-func (q *Questions) takeLocked(digest hawser.Hash, answer hawser.Message) {
+func (q *Questions) takeLocked(answer hawser.Message) {
 	delete(q.found, Answers(answer))
-	if !slices.Contains(q.taken, answer.Number) { // two goroutines may have asked the same question at once
-		q.taken = append(q.taken, answer.Number)
-		q.answered[digest]++
-	}
+	q.taken = append(q.taken, answer.Number)
 }
 
 // readAnswer searches the inbox for the answer to a question, although ctx has ended. The answer may

@@ -72,8 +72,11 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 		a.recordHead(ctx, positionAt(cp.Version, at.generation))
 	case errors.Is(err, hawser.ErrNotFound) && !o.stale:
 		p := a.position()
+		if p.generation != a.client.Generation() { // the handle's numbers are from before a restore of the cluster
+			p = position{}
+		}
 		p.head, p.pending = 0, nil
-		p.hasState, p.schema, p.skipped = true, "", ""
+		p.hasState, p.schema = true, ""
 		a.recordHead(ctx, p)
 	}
 	return cp, err

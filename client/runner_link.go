@@ -7,8 +7,10 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/cpugate"
 	"github.com/hawserdb/hawser/client/internal/link"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // runnerLink holds the operations that only package agent may use. That package gets it from [link.Of].
@@ -45,11 +47,14 @@ func (l runnerLink) CodecGate() *cpugate.Gate { return l.shared.codecGate }
 // OnceForBlockedVotes calls warn for the first question of the client that blocks an agent's votes.
 func (l runnerLink) OnceForBlockedVotes(warn func()) { l.shared.warnings.blockedVotes.Do(warn) }
 
-// EndsEffects reports whether a save with opts records the outcome of an effect; see [EffectDone].
-func (runnerLink) EndsEffects(opts []SaveOption) bool {
+// EndedEffects returns the ids of the effects whose outcome a save with opts records; see [EffectDone].
+func (runnerLink) EndedEffects(opts []SaveOption) []string {
 	var o saveOptions
 	for _, opt := range opts {
 		opt.applySave(&o)
 	}
-	return len(o.effects) > 0
+	return convert(o.effects, (*hawserv1.EffectEnd).GetId)
 }
+
+// Cluster returns the id of the client's cluster.
+func (l runnerLink) Cluster() wire.ClusterID { return l.shared.router.cluster() }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
@@ -45,6 +46,9 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	}
 	if err := o.check(a, len(state)); err != nil {
 		return hawser.Version{}, err
+	}
+	for _, end := range o.effects {
+		stepping.EndEffect(ctx, a.id, end.GetId())
 	}
 	ctx, cancel := a.client.budget(ctx, len(state))
 	defer cancel()

@@ -27,7 +27,7 @@ import (
 // Txn specifies a transaction, in which several agents change atomically.
 type Txn struct {
 	// ID identifies the transaction in the client's namespace, so that a job can be delivered again. If
-	// it is empty, a random id is generated.
+	// it is empty, a random id is generated; see [Client.Transact] for such a transaction in a step.
 	//
 	// A call with the same id, participants and payloads returns the earlier commit, with
 	// TxnInfo.Repeated set, or waits for an attempt that is in progress. Other participants or payloads
@@ -83,20 +83,22 @@ const decisionSlack = 5 * time.Second
 // Any other error means that this call began nothing: hawser.ErrNotFound if an agent does not exist,
 // hawser.ErrInvalid, or hawser.ErrRequestMismatch if the id belongs to a different transaction.
 //
-// A step of package agent may begin a transaction with its own agent. Transact then lets
-// transactions change the step's state, as Turn.Wait does. Other goroutines of the step need
-// Turn.Wait for that, and so does a step whose agent takes no part.
+// Within a step of package agent, a transaction without an ID commits once, however often the step is
+// repeated. A repeat that has taken the same messages and requests the same participants and payloads gets
+// the first commit, with TxnInfo.Repeated set. Equal calls within one step are counted, so each commits.
+// Within an effect, the effect takes the place of the step. Other goroutines must use the context of the
+// step or the effect, and get hawser.ErrInvalid once the step has failed. Such a transaction needs feature
+// level 11, and the role write for the step's agent.
+//
+// A step may begin a transaction with its own agent. Transact then lets transactions change the step's
+// state, as Turn.Wait does. Other goroutines of the step need Turn.Wait for that, and so does a step whose
+// agent takes no part.
 func (c *Client) Transact(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 	x, err := c.newInitiator(ctx, t)
 	if err != nil {
 		return hawser.TxnInfo{}, err
 	}
-	var info hawser.TxnInfo
-	err = stepping.Transact(ctx, t.ID, x.agents, func() (err error) {
-		info, err = x.run(ctx, t)
-		return err
-	})
-	return info, err
+	return stepping.Transact(ctx, x.forStep(t))
 }
 
 // run begins the transaction and waits until it is decided.

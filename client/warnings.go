@@ -4,29 +4,19 @@
 package client
 
 import (
-	"cmp"
-	"context"
 	"sync"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/client/internal/stepping"
 )
 
 // hazard describes a way in which a successful call may have a wrong result, and names the remedy.
 type hazard string
 
 const (
-	skippedByClaim hazard = "Claim moved the handle past versions that the program has not restored; " +
-		"call Restore after Claim, or save with client.ExpectVersion"
-	skippedByTxn hazard = "Participate moved the handle past a transaction, because the participant has a Commit function; " +
-		"save with client.ExpectVersion and the number of the version on which the state is based, " +
-		"or set Participant.KeepPosition and call Restore after a conflict"
 	schemaDroppedBySave hazard = "the new version lacks the schema of the previous one, so a migration may run again; " +
 		`save with client.Schema, or with client.Schema("") to remove the schema`
 	schemaDroppedByVote hazard = "the transaction's version lacks the schema of the previous one, so a migration may run again; " +
 		"set Participant.Schema"
-	sharedAnswer hazard = "a question equals one that is in flight to the same agent, so one answer counts for both; " +
-		"put an id into each question, such as that of the effect to approve"
 )
 
 // maxWarnedAgents is the number of agents for which a client logs each hazard. Further agents are
@@ -68,9 +58,6 @@ func (a *Agent) warnOnce(h hazard, previous uint64) {
 // warnOfSave logs the hazards of a successful save. before is the handle's position before the
 // save.
 func (a *Agent) warnOfSave(before position, o *saveOptions) {
-	if before.skipped != "" && o.id == nil && o.condition == conditionHandle {
-		a.warnOnce(before.skipped, before.head)
-	}
 	if before.hasState && before.schema != "" && !o.hasSchema {
 		a.warnOnce(schemaDroppedBySave, before.head)
 	}
@@ -83,13 +70,4 @@ func (a *Agent) warnOfSmallCache() {
 		cfg.Logger.Warn("running agents save whole states instead of deltas, because the cache cannot hold them; raise Config.MaxCachedBytes, or leave it unset",
 			"agent", a.id.String(), "max_cached_bytes", cfg.MaxCachedBytes)
 	})
-}
-
-// warnOfShared logs that two calls wait for one answer, once per asking agent.
-func (q *Questions) warnOfShared(ctx context.Context, asked hawser.AgentID) {
-	a := q.claim.agent
-	if a.client.warnings.add(sharedAnswer, a.id) {
-		log := cmp.Or(stepping.LoggerOf(ctx), a.client.cfg.Logger)
-		log.WarnContext(ctx, "two questions share one answer", "agent", a.id.String(), "asked", asked.String(), "reason", string(sharedAnswer))
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"math"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -214,6 +215,13 @@ func (a *activation) message(ctx context.Context) (m hawser.Message, err error) 
 	m, a.inbox = a.inbox[0], a.inbox[1:]
 	a.taken++
 	return m, nil
+}
+
+// rewind prepares the repeat of a step that has taken the given messages since its last save.
+func (a *activation) rewind(taken []hawser.Message) {
+	a.inbox = slices.Concat(taken, a.inbox)
+	a.newWake = nil
+	a.isIgnoring = false
 }
 
 // hasWork reports whether the agent needs another step under this claim. The runner calls it before

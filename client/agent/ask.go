@@ -28,8 +28,8 @@ import (
 // turn. Transactions block until the step ends, unless the step calls Ask within [Turn.Wait]. If an
 // agent with Config.Participant asks outside of Wait, Ask logs a warning, once per client.
 //
-// Equal concurrent questions to one agent share one answer, and cause a warning. Put an id into each,
-// such as that of the effect to approve.
+// Each call asks its own question. A repeated step may swap the answers of equal concurrent questions,
+// so put an id into each, such as that of the effect to approve.
 func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts ...client.MessageOption) (hawser.Message, error) {
 	questions, err := t.beginAsking(ctx)
 	if err != nil {
@@ -37,10 +37,7 @@ func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts .
 	}
 	defer t.endAsking()
 	t.ownership.warnOfBlockedVotes(agent)
-	if a := t.ownership.served; a != nil {
-		ctx = stepping.OnAnswerWait(ctx, func() (func(), error) { return a.slots.beginAsking(a) })
-	}
-	ctx, cancel := context.WithCancelCause(stepping.WithLogger(ctx, t.ownership.cfg.Logger))
+	ctx, cancel := context.WithCancelCause(stepping.OnAnswerWait(ctx, t.beginAnswerWait))
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel(nil)
@@ -57,6 +54,24 @@ func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts .
 		}
 	})
 	return questions.Ask(ctx, agent, question, opts...)
+}
+
+// beginAnswerWait lets the agent's partners proceed until end is called: the step withholds no vote, and a
+// served agent leaves its slot.
+func (t *Turn[S]) beginAnswerWait() (end func(), err error) {
+	a := t.ownership.served
+	if a == nil {
+		return t.yield(), nil
+	}
+	retake, err := a.slots.beginAsking(a)
+	if err != nil {
+		return nil, err
+	}
+	endYield := t.yield()
+	return func() {
+		endYield()
+		retake()
+	}, nil
 }
 
 // Answer answers a question that [Turn.Message] returned. The answer is sent with the next save. No
@@ -100,7 +115,7 @@ func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 }
 
 // saveFirst saves the initial state of an agent that has no version. Without a version, the agent
-// would disappear with its process, and the answers to its questions would be dropped.
+// would disappear with its process, along with the answers to its questions and the commits of its step.
 func (t *ownership[S]) saveFirst(ctx context.Context) error {
 	_, done, err := t.beginSave(ctx)
 	if err != nil {
@@ -114,7 +129,7 @@ func (t *ownership[S]) saveFirst(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = t.save(ctx, &attempt[S]{state: data, opts: []client.SaveOption{client.ExpectVersion(0)}})
+	_, err = t.save(ctx, &attempt[S]{state: data, opts: []client.SaveOption{client.ExpectVersion(0)}, keepsCommits: true})
 	if errors.Is(err, hawser.ErrConflict) { // a transaction created the first version concurrently
 		return nil
 	}

@@ -7,10 +7,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
@@ -48,28 +50,32 @@ func countWarnings(t *testing.T, step agent.Step[tally]) (count int) {
 	return count
 }
 
-// Claim: only equal questions that are in flight to one agent cause a warning, and only one.
-func TestTurn_WarnsOfEqualQuestions(t *testing.T) {
-	type question struct{ to, text string }
-	for _, each := range []struct {
-		parallel []question
-		want     int
-	}{
-		{[]question{{"a", "1"}, {"a", "1"}, {"a", "1"}}, 1},
-		{[]question{{"a", "1"}, {"a", "2"}, {"b", "1"}}, 0},
-	} {
-		got := countWarnings(t, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			errs := make([]error, len(each.parallel))
-			var calls sync.WaitGroup
-			for i, q := range each.parallel {
-				calls.Go(func() { _, errs[i] = turn.Ask(ctx, q.to, []byte(q.text)) })
-			}
-			calls.Wait()
-			return errors.Join(errs...)
-		})
-		if got != each.want {
-			t.Errorf("%v: got %d warnings, want %d", each.parallel, got, each.want)
+// Claim: equal questions in flight each get their own answer, and a repeated step gets the same answers.
+func TestTurn_AsksEqualQuestionsSeparately(t *testing.T) {
+	var attempts [][]uint64
+	countWarnings(t, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		numbers := make([]uint64, 3)
+		errs := make([]error, len(numbers))
+		var calls sync.WaitGroup
+		for i := range numbers {
+			calls.Go(func() {
+				answer, err := turn.Ask(ctx, "a", []byte("refund"))
+				numbers[i], errs[i] = answer.Number, err
+			})
 		}
+		calls.Wait()
+		slices.Sort(numbers)
+		attempts = append(attempts, slices.Compact(numbers))
+		if len(attempts) == 1 {
+			return hawser.ErrUnavailable
+		}
+		return errors.Join(errs...)
+	})
+	if len(attempts[0]) != 3 {
+		t.Errorf("three questions got the answers %v, want three different ones", attempts[0])
+	}
+	if !slices.Equal(attempts[0], attempts[1]) {
+		t.Errorf("the repeat got the answers %v, want %v", attempts[1], attempts[0])
 	}
 }
 

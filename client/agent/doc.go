@@ -44,6 +44,10 @@
 // ([Turn.Message], [Turn.Send]). A transaction that arrives while a step waits saves none of that
 // step's changes ([Participant]).
 //
+// A step's own transaction commits once: a repeat that requests it again gets the first commit
+// ([client.Client.Transact]). If a step changes a field that a transaction has changed during its wait,
+// the step is not saved, and runs again ([Turn.Wait]).
+//
 // # Restoring
 //
 // Run restores the newest version. If that version is damaged or fails the agent's own check, Run

@@ -36,8 +36,9 @@ const (
 	// step.
 	Finished
 	// Stalled means that a step failed with a transient error, that its save sends to an agent that
-	// does not exist yet, that a served save waits for a full inbox, or that an effect needs a
-	// resolution (Config.WaitForResolution). The step or the save is retried until it succeeds.
+	// does not exist yet, that a served save waits for a full inbox, that a step has conflicted with
+	// transactions twice in a row, or that an effect needs a resolution (Config.WaitForResolution). The
+	// step or the save is retried until it succeeds.
 	// Another Stalled event follows only if the reason changes.
 	Stalled
 )

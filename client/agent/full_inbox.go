@@ -149,7 +149,7 @@ func (t *ownership[S]) meetFullInbox(ctx context.Context, w *inboxWait, a *attem
 	}
 	w.minPause = min(time.Duration(served.slots.waiting())*pausePerWaiter, maxCrowdedPause)
 	// An effect's outcome must be saved together with the state that reflects it.
-	mustWait := a.unknown || link.Of(t.client).EndsEffects(a.opts) || t.tracker.hasBegunEffects()
+	mustWait := a.unknown || len(link.Of(t.client).EndedEffects(a.opts)) > 0 || t.tracker.hasBegunEffects()
 	isOverdue := served.recipients.isServed(recipient) && !time.Now().Before(w.slotDeadline)
 	if w.retakeSlot == nil {
 		w.retakeSlot = served.slots.beginSaving(served, mustWait && isOverdue)

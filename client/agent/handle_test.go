@@ -112,7 +112,7 @@ func ignoreCommit(context.Context, hawser.TxnID, uint64) error { return nil }
 // Claim: a save from a load before a transaction conflicts, even if a later Prepare has restored
 // the transaction's version through the same handle.
 func TestHandle_SaveConflictsWithATransaction(t *testing.T) {
-	for name, p := range map[string]client.Participant{"plain": {}, "KeepPosition": {Commit: ignoreCommit, KeepPosition: true}} {
+	for name, p := range map[string]client.Participant{"plain": {}, "Commit": {Commit: ignoreCommit}} {
 		t.Run(name, func(t *testing.T) {
 			withAccount(t, func(t *testing.T, a *account) {
 				p.Prepare = a.deposit
@@ -136,7 +136,7 @@ func TestHandle_SaveConflictsWithATransaction(t *testing.T) {
 func TestHandle_CallbacksHideNoTransaction(t *testing.T) {
 	for _, c := range []struct{ outerContext, saves bool }{{true, false}, {false, true}, {true, true}} {
 		withAccount(t, func(t *testing.T, a *account) {
-			a.participate(client.Participant{Prepare: a.deposit, KeepPosition: true, Commit: func(ctx context.Context, _ hawser.TxnID, _ uint64) error { //nolint:contextcheck // the outer context is under test
+			a.participate(client.Participant{Prepare: a.deposit, Commit: func(ctx context.Context, _ hawser.TxnID, _ uint64) error { //nolint:contextcheck // the outer context is under test
 				if c.outerContext {
 					ctx = t.Context()
 				}
@@ -171,22 +171,14 @@ func TestHandle_CallbackSavesAfterItsRestore(t *testing.T) {
 	})
 }
 
-// Claim: with Commit, the handle follows transactions. Only a save that relies on this warns, once.
-func TestHandle_FollowsAParticipantWithCommit(t *testing.T) {
+// Claim: a program that follows transactions in Commit can save on top of them with ExpectVersion.
+func TestHandle_ExpectsTheVersionOfACommit(t *testing.T) {
 	withAccount(t, func(t *testing.T, a *account) {
 		a.participate(client.Participant{Prepare: a.deposit, Commit: ignoreCommit})
 		a.transact("yes")
 		a.must(client.SaveJSON(t.Context(), a.handle, 131, client.ExpectVersion(aged.Version(2))))
-		a.transact("yes")
-		a.must(a.handle.Restore(t.Context()))
-		a.must(client.SaveJSON(t.Context(), a.handle, 162))
-		a.check(162, "")
-		for _, credits := range []int{193, 224} {
-			a.transact("yes")
-			a.transact("no")
-			a.must(client.SaveJSON(t.Context(), a.handle, credits))
-			a.check(credits, "ExpectVersion")
-		}
+		a.must(client.SaveJSON(t.Context(), a.handle, 132))
+		a.check(132, "")
 	})
 }
 
@@ -206,41 +198,71 @@ func TestHandle_RunIsSilent(t *testing.T) {
 	})
 }
 
-// Claim: a save warns if a claim has skipped a version that the program has not loaded since, or if
-// the save drops a schema.
-func TestHandle_WarnsOfASave(t *testing.T) {
-	for script, warning := range map[string]string{
-		"load other claim save":               "Restore after Claim",
-		"load other claim save-all":           "Restore after Claim",
-		"load other claim release claim save": "Restore after Claim",
-		"load other claim load save":          "",
-		"load other claim load-2 save":        "",
-		"load claim save":                     "",
-		"other claim save":                    "",
-		"schema load claim save":              "client.Schema",
-		"schema claim load save-all":          "client.Schema",
-		"schema claim load save-no-schema":    "",
+// play runs a script of calls, and returns the error of the last one. "other" is a save of another writer.
+func (a *account) play(script string) (err error) {
+	a.t.Helper()
+	var own *client.Claim
+	ctx := a.t.Context()
+	steps := map[string]func(){
+		"load":           func() { _, err = a.handle.Restore(ctx) },
+		"miss":           func() { _, _ = a.handle.Restore(ctx) },
+		"other":          func() { a.overwrite(130, client.Force()) },
+		"other-delete":   func() { err = a.client.Agent("bob").Delete(ctx) },
+		"schema":         func() { a.overwrite(130, client.Schema("cents")) },
+		"claim":          func() { own, err = a.handle.Claim(ctx) },
+		"release":        func() { err = own.Release(ctx) },
+		"undelete":       func() { _, err = a.handle.Undelete(ctx) },
+		"save":           func() { _, err = own.SaveJSON(ctx, 1) },
+		"overwrite":      func() { _, err = own.SaveJSON(ctx, 1, client.Overwrite()) },
+		"save-no-schema": func() { _, err = own.SaveJSON(ctx, 1, client.Schema("")) },
+		"save-all":       func() { _, err = a.client.SaveAll(ctx, client.SaveOf(own, []byte("1"))) },
+	}
+	for step := range strings.FieldsSeq(script) {
+		a.must(nil, err)
+		steps[step]()
+	}
+	return err
+}
+
+// Claim: neither a claim nor an undelete lets a save erase a version that the program has not loaded.
+func TestHandle_SaveConflictsAfterAClaim(t *testing.T) {
+	for _, script := range []string{
+		"load other claim save",
+		"load other claim save-all",
+		"load other claim release claim save",
+		"claim save release other claim save",
+		"other-delete miss other claim save",
+		"load other other-delete undelete claim save",
 	} {
 		t.Run(script, func(t *testing.T) {
 			withAccount(t, func(t *testing.T, a *account) {
-				var own *client.Claim
-				var err error
-				ctx := t.Context()
-				steps := map[string]func(){
-					"load":           func() { _, err = a.handle.Restore(ctx) },
-					"load-2":         func() { _, err = a.handle.Restore(ctx, client.AtVersion(aged.Version(2))) },
-					"other":          func() { a.overwrite(130) },
-					"schema":         func() { a.overwrite(130, client.Schema("cents")) },
-					"claim":          func() { own, err = a.handle.Claim(ctx) },
-					"release":        func() { err = own.Release(ctx) },
-					"save":           func() { _, err = own.SaveJSON(ctx, 1) },
-					"save-no-schema": func() { _, err = own.SaveJSON(ctx, 1, client.Schema("")) },
-					"save-all":       func() { _, err = a.client.SaveAll(ctx, client.SaveOf(own, []byte("1"))) },
+				if err := a.play(script); !errors.Is(err, hawser.ErrConflict) {
+					t.Errorf("got %v, want a conflict", err)
 				}
-				for step := range strings.FieldsSeq(script) {
-					steps[step]()
-					a.must(nil, err)
-				}
+				a.check(130, "")
+			})
+		})
+	}
+}
+
+// Claim: a save under a claim succeeds if the handle is current or has no state. It warns only if it
+// drops a schema.
+func TestHandle_SavesAfterAClaim(t *testing.T) {
+	for script, warning := range map[string]string{
+		"load other claim load save":        "",
+		"load other claim overwrite":        "",
+		"load claim save":                   "",
+		"other claim save":                  "",
+		"claim release other claim save":    "",
+		"claim save release claim save":     "",
+		"load other-delete claim miss save": "",
+		"schema load claim save":            "client.Schema",
+		"schema claim load save-all":        "client.Schema",
+		"schema claim load save-no-schema":  "",
+	} {
+		t.Run(script, func(t *testing.T) {
+			withAccount(t, func(_ *testing.T, a *account) {
+				a.must(nil, a.play(script))
 				a.check(1, warning)
 			})
 		})

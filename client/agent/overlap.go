@@ -51,13 +51,3 @@ func (t *ownership[S]) encodesAs(state *S, want []byte) bool {
 	b, errB := t.decodeCopy(want)
 	return errA == nil && errB == nil && reflect.DeepEqual(a, b)
 }
-
-// warnOfOverlap reports the writes of a step that conflict with the commits during its waits.
-func (t *ownership[S]) warnOfOverlap(state *S) {
-	for _, c := range t.overlap.LostWrites(state) {
-		t.warn(lostWrite, c.Path, c.Txn)
-	}
-	if c, found := t.overlap.Overwritten(state); found {
-		t.warn(overwritten, c.Path, c.Txn)
-	}
-}

@@ -13,9 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
@@ -83,9 +81,8 @@ func (d *desk) marked() (ids []string) {
 }
 
 type heldResult struct {
-	Marked         []string
-	Warning, Field string
-	Commit         int
+	Marked   []string
+	Conflict string
 }
 
 type heldCase struct {
@@ -95,8 +92,8 @@ type heldCase struct {
 	Go          *heldResult
 }
 
-// Claim: a write through a reference from before a wait is saved, or is reported with its path and the
-// transaction.
+// Claim: a write through a reference from before a wait is saved, or the step is repeated because of a
+// conflict at that path.
 func TestTurn_HeldReferences(t *testing.T) {
 	data, err := os.ReadFile("testdata/held_references.json")
 	if err != nil {
@@ -124,17 +121,22 @@ func TestTurn_HeldReferences(t *testing.T) {
 func (h heldCase) check(t *testing.T, c *client.Client, name string) {
 	t.Helper()
 	var log logLines
-	cfg := agent.Config[desk]{Name: name, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	cfg := agent.Config[desk]{Name: name, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	cfg.Participant.Prepare = changeDesk
 	commit := func(ctx context.Context) error {
-		for i, change := range h.Commits {
-			if _, err := c.Transact(ctx, client.Txn{ID: fmt.Sprint(name, "-", i+1), Participants: ask(name, change)}); err != nil {
+		for _, change := range h.Commits {
+			if _, err := c.Transact(ctx, client.Txn{Participants: ask(name, change)}); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
+	attempts := 0
 	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[desk]) error {
+		attempts++
+		if attempts > 1 {
+			return agent.Done
+		}
 		mark := turn.State.hold(h.Holds)
 		if err := turn.Wait(ctx, commit); err != nil {
 			return err
@@ -156,38 +158,15 @@ func (h heldCase) check(t *testing.T, c *client.Client, name string) {
 	if got := stored.marked(); !slices.Equal(got, want.Marked) {
 		t.Errorf("%s: marked %v, want %v", h.Name, got, want.Marked)
 	}
-	if want.Warning == "" && log.has("WARN", "") {
+	if log.has("WARN", "") {
 		t.Errorf("%s: want no warning, got:\n%s", h.Name, &log.text)
 	}
-	if want.Warning != "" && !log.has(want.Warning, fmt.Sprintf("txn=%s-%d field=%s\n", name, want.Commit, want.Field)) {
-		t.Errorf("%s: want the warning %+v, got:\n%s", h.Name, want, &log.text)
+	if isRepeated := attempts > 1; isRepeated != (want.Conflict != "") {
+		t.Errorf("%s: got %d attempts, want the conflict %q", h.Name, attempts, want.Conflict)
 	}
-}
-
-// Claim: a warning appears once in the agent's health, which stays healthy.
-func TestRun_WarningInHealth(t *testing.T) {
-	simtest.Run(t, func(t *testing.T) {
-		c := instance(t, simtest.StartCluster(t, 1, simtest.InMemory), "one")
-		cfg, _ := config("a", hears, func(c *agent.Config[tally]) {
-			c.New = func() *tally { return &tally{Heard: []string{"first"}} }
-		})
-		start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			heard := turn.State.Heard
-			err := transactWith(ctx, c, "a", "paid")
-			heard[0] = "lost"
-			time.Sleep(time.Second)
-			return err
-		})
-		eventually(t, "the agent is healthy after three steps", func() bool {
-			time.Sleep(time.Second)
-			h := stateOf(t, c, "a", "one")
-			return h.State == hawser.HealthHealthy && h.Report.Steps >= 3
-		})
-		got := stateOf(t, c, "a", "one").Report.Warnings
-		if len(got) != 1 || !strings.Contains(got[0], `"/Heard"`) {
-			t.Errorf("got the warnings %q, want one about /Heard", got)
-		}
-	})
+	if want.Conflict != "" && !log.has("after a conflict", "field="+want.Conflict+"\n") {
+		t.Errorf("%s: want a conflict at %s, got:\n%s", h.Name, want.Conflict, &log.text)
+	}
 }
 
 // sortedJobs decodes to another order than it has encoded.

@@ -14,8 +14,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/graft"
 	"github.com/hawserdb/hawser/client/internal/link"
-	"github.com/hawserdb/hawser/client/internal/payload"
-	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/client/internal/unknown"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
@@ -66,8 +64,10 @@ type ownership[S any] struct {
 	// stepWaiting is true while a step is in a wait. The state may then contain unsaved changes.
 	// Holding the lock field is required to access stepWaiting.
 	stepWaiting bool
-	// current is the turn of the running step, or nil. Only the step goroutine accesses it.
-	current *Turn[S]
+	// repeat is set from a conflict until the step's next attempt. returned holds the messages that this attempt
+	// must get again. Only the step goroutine accesses both.
+	repeat   *repeat
+	returned []hawser.Message
 }
 
 // pendingSave holds the results of completed steps that are not saved yet.
@@ -193,17 +193,8 @@ func outlast(parent, other context.Context, by time.Duration, onTimeout func()) 
 // steps runs the agent's steps until a step returns Done, ctx ends, or a served agent has no more
 // work. The results of the last steps may still be unsaved when the method returns.
 func (t *ownership[S]) steps(ctx, owned context.Context) error {
-	if t.served == nil || t.cfg.Participant.Prepare != nil {
-		stepper := stepping.Stepper{Agent: t.claim.Agent().ID(), Observe: t.observeTxn}
-		if t.cfg.Participant.Prepare != nil {
-			stepper.Aside = t.awaitOwn
-		}
-		var leave func()
-		owned, leave = stepping.Enter(owned, stepper)
-		defer leave()
-	}
 	for ctx.Err() == nil {
-		if t.served != nil {
+		if t.served != nil && t.repeat == nil {
 			if hasWork, err := t.served.hasWork(owned); !hasWork {
 				return err
 			}
@@ -214,13 +205,16 @@ func (t *ownership[S]) steps(ctx, owned context.Context) error {
 			return nil // stopping Run interrupted the step, which is not a failure
 		case done || err != nil:
 			return err
+		case t.repeat != nil:
+			t.awaitRepeat(ctx, owned)
+		default:
+			t.commits.saved()
 		}
-		t.commits.saved()
 	}
 	return nil
 }
 
-// doStep runs one step, and saves the result if a save is due.
+// doStep runs one step, and saves the result if a save is due. After a conflict it sets t.repeat instead.
 func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 	if err := t.awaitRound(owned); err != nil {
 		return false, err
@@ -232,21 +226,30 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 			t.lock.release(stepHolder)
 		}
 	}()
-	turn := &Turn[S]{State: t.state, ownership: t}
-	turn.encoderCarrier = payload.Carry(payload.Encoder{Logger: t.cfg.Logger, Losses: t.losses})
+	turn := t.newTurn()
 	working, cancel := outlast(owned, t.halting(ctx), t.cfg.Grace, t.warnOfCut)
 	defer cancel()
 	t.tracker.beginStep()
-	t.current = turn
-	err = t.step(watchdog.WithTracker(working, t.tracker), turn)
-	t.current = nil
+	err = turn.run(watchdog.WithTracker(working, t.tracker))
 	if turn.misuse != nil && (err == nil || isDone(err)) {
 		err = turn.misuse
+	}
+	if turn.mustRepeat(err) {
+		if !turn.record.hasDiverged() {
+			turn.hasFailed.Store(true)
+			t.tracker.endStep(false)
+			defer turn.resetStream(owned)
+			err = t.rewind(working, turn)
+			unlock = err == nil
+			return false, err
+		}
+		err = turn.divergence()
 	}
 	err = turn.commitStream(working, err)
 	done = isDone(err)
 	t.tracker.endStep(err == nil || done)
 	if err != nil && !done {
+		turn.hasFailed.Store(true)
 		defer turn.resetStream(owned) // runs after recover, which may complete a save that commits the chunks
 		err = t.stepFailure(working, err)
 		isRunning := ctx.Err() == nil && owned.Err() == nil
@@ -262,8 +265,8 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 		}
 		return false, err
 	}
+	turn.hasSucceeded.Store(true)
 	t.warnOfSkipped()
-	t.warnOfOverlap(turn.State)
 	if err := t.settle(working, turn); err != nil {
 		return false, err
 	}
@@ -357,6 +360,11 @@ type attempt[S any] struct {
 	// unknown is true if the save was sent and its outcome is unknown. executed is true once the
 	// save has succeeded.
 	unknown, executed bool
+	// keepsCommits is set if the save records no progress of a step, so that a repeat must still find the
+	// step's commits.
+	keepsCommits bool
+	// onExecuted is called after the save has succeeded, before any other save. It may be nil.
+	onExecuted func()
 }
 
 // saveFinished saves the results of completed steps, if any are unsaved.
@@ -378,11 +386,17 @@ func (t *ownership[S]) saveFinished(ctx context.Context) error {
 
 // saveNow saves the state of a turn in the middle of its step.
 func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Version, error) {
+	if err := turn.checkConflict(); err != nil {
+		return hawser.Version{}, err
+	}
 	data, err := t.encode(turn.State, t.unknown)
 	if err != nil {
 		return hawser.Version{}, err
 	}
-	t.warnOfOverlap(turn.State)
+	resolvesConflict, err := turn.resolvesConflict(ctx)
+	if err != nil {
+		return hawser.Version{}, err
+	}
 	commit, err := turn.flushStream(ctx)
 	if err != nil {
 		return hawser.Version{}, err
@@ -394,6 +408,14 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	defer done()
 	turn.closeOpen()
 	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, t.served.saveOptions(true), turn.opts, commit), carried: len(turn.opts), load: turn.load}
+	a.keepsCommits = turn.repeatsSave(data)
+	if !a.keepsCommits {
+		consumed := turn.load.consumed
+		a.onExecuted = func() {
+			turn.unsaved.saved(consumed)
+			turn.record.saved(resolvesConflict)
+		}
+	}
 	v, err := t.save(ctx, a)
 	turn.output.saved(err, t.unsettled == a)
 	if t.unsettled == a {
@@ -454,6 +476,9 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 	if t.served != nil {
 		ctx = wire.WithoutInboxWait(ctx)
 	}
+	if !a.keepsCommits {
+		ctx = wire.EndingStep(ctx)
+	}
 	var full inboxWait
 	defer full.end()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
@@ -463,6 +488,9 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 				t.served.recipients.recordSuccess()
 			}
 			a.executed = true
+			if a.onExecuted != nil {
+				a.onExecuted()
+			}
 			t.keep(v.Number, a.state)
 			t.served.saved(v)
 			t.saved(a.finished, v)
@@ -524,6 +552,11 @@ func (t *ownership[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Messa
 		}
 		return t.served.message(ctx)
 	}
+	if len(t.returned) > 0 {
+		m := t.returned[0]
+		t.returned = t.returned[1:]
+		return m, nil
+	}
 	t.listen.Do(func() { t.tasks.Go(t.deliver) })
 	select {
 	case d := <-t.inbox:
@@ -532,7 +565,8 @@ func (t *ownership[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Messa
 	}
 	var d delivery
 	var err error
-	lost := t.waitUnlocked(turn, func() {
+	defer turn.yield()()
+	lost := t.waitUnlocked(turn, !turn.hasBegun, func() {
 		t.tracker.pause("a message")
 		defer t.tracker.resume()
 		d, err = t.delivery(ctx)

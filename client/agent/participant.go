@@ -286,7 +286,8 @@ func (t *ownership[S]) acquireInTime(ctx context.Context) error {
 		defer cancel()
 	}
 	err := t.lock.acquire(waitCtx, t.leaving, votesHolder)
-	if waitCtx.Err() != nil && err != nil && ctx.Err() == nil && t.lock.heldBy(stepHolder) {
+	isInStep := t.lock.heldBy(stepHolder) || t.lock.heldBy(withheldHolder)
+	if waitCtx.Err() != nil && err != nil && ctx.Err() == nil && isInStep {
 		return client.VoteNo(t.tracker.busy())
 	}
 	return err

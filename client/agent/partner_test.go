@@ -159,6 +159,7 @@ func TestRun_PartnerEndsRun(t *testing.T) {
 			t.Errorf("after a no: %v", err)
 		}
 		send := func(_ context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
 			turn.Send("nobody", nil)
 			return nil
 		}
@@ -171,8 +172,8 @@ func TestRun_PartnerEndsRun(t *testing.T) {
 		if err := agent.Run(t.Context(), c, cfg, send); !errors.Is(err, hawser.ErrNotFound) {
 			t.Errorf("without patience: %v", err)
 		}
-		if _, err := c.Agent("a").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
-			t.Errorf("it was saved: %v", err)
+		if state, _ := head(t, c, "a"); state.N != 0 { // the transaction has saved the initial state
+			t.Errorf("a step was saved: %+v", state)
 		}
 	})
 }

@@ -48,7 +48,8 @@ func isOnly(err, target error) bool {
 
 // Step is the function that an agent runs repeatedly. It modifies t.State and returns nil, [Done]
 // or an error. After an error, the step's changes are discarded, and [Run] returns unless the error
-// is transient. Only one step runs at a time. A step must return promptly when its context ends.
+// is transient. A step that conflicts with a transaction is repeated; see [Turn.Wait]. Only one step
+// runs at a time. A step must return promptly when its context ends.
 type Step[S any] func(ctx context.Context, t *Turn[S]) error
 
 // StepError wraps an error that a step returned. The wrapped error concerns the step's own work: it

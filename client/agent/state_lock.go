@@ -12,6 +12,8 @@ import (
 const (
 	stepHolder  = "step"
 	votesHolder = "votes"
+	// withheldHolder holds the lock for a waiting step; see [withholding].
+	withheldHolder = "waiting step"
 )
 
 // stateLock is an exclusive lock on the agent's state, with a named holder. The holder is the step
@@ -53,6 +55,17 @@ func (f *stateLock) heldBy(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.holder == name
+}
+
+// pass gives the lock to another holder without releasing it, and reports whether from held it.
+func (f *stateLock) pass(from, to string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.holder != from {
+		return false
+	}
+	f.holder = to
+	return true
 }
 
 // release releases the lock if name holds it.

@@ -80,15 +80,6 @@ func (c *stepCommits) takeSkipped() map[string]hazard {
 	return skipped
 }
 
-// observeTxn runs a transaction that a step has begun.
-func (r *runner[S]) observeTxn(id string, run func() error) {
-	defer r.tracker.awaitTxn()()
-	err := run()
-	if id != "" {
-		r.commits.record(id, err)
-	}
-}
-
 // warnOfSkipped reports the transactions that a step's last attempt has not reached.
 func (r *runner[S]) warnOfSkipped() {
 	skipped := r.commits.takeSkipped()

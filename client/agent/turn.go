@@ -7,10 +7,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/link"
+	"github.com/hawserdb/hawser/client/internal/payload"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
@@ -43,6 +47,35 @@ type Turn[S any] struct {
 	misuse error
 	asking asking
 	output output
+
+	// step is the turn as package client sees it.
+	step    *stepping.Step
+	unsaved unsavedWork
+	// hasSucceeded is set once the step has returned a result that will be saved, and hasFailed after any other end.
+	hasSucceeded, hasFailed atomic.Bool
+
+	// hasBegun is set once the step has taken a message, saved, or waited for anything but its first message.
+	hasBegun bool
+	// conflict is the step's first conflict with a commit, or nil. isRejected is set once it has prevented a save.
+	conflict   *conflictError
+	isRejected bool
+	// repeats is the conflict that has ended the previous attempt of the step, or nil.
+	repeats     *conflictError
+	record      *attemptRecord
+	withholding withholding
+}
+
+// newTurn returns the turn of the next step, or of the repeat after a conflict. The caller holds the state lock.
+func (t *ownership[S]) newTurn() *Turn[S] {
+	turn := &Turn[S]{State: t.state, ownership: t, record: &attemptRecord{}}
+	turn.encoderCarrier = payload.Carry(payload.Encoder{Logger: t.cfg.Logger, Losses: t.losses})
+	if t.repeat != nil {
+		turn.repeats = t.repeat.conflict
+		turn.record = t.repeat.record
+		turn.withholding.left = maxWithheld
+		t.repeat = nil
+	}
+	return turn
 }
 
 // forget removes from the turn the save options that the save attempt a has already sent. Options
@@ -93,11 +126,14 @@ func (t *Turn[S]) Version() uint64 { return t.ownership.claim.Agent().Head() }
 func (t *Turn[S]) Unreflected() []hawser.Effect { return slices.Clone(t.ownership.effects) }
 
 // Save saves the current state in the middle of the step, and commits the messages that were
-// consumed and sent so far, and the streamed chunks.
+// consumed and sent so far, and the streamed chunks. A repeat of the step begins at the top with that
+// state, and does not find the step's earlier commits. After a conflict (see [Turn.Wait]), Save returns an
+// error, and the step is repeated even if it ignores that error.
 func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	if err := t.checkNotWaiting(); err != nil {
 		return hawser.Version{}, err
 	}
+	t.hasBegun = true
 	defer t.ownership.tracker.saving()() // a save may take minutes on a slow connection
 	v, err := t.ownership.saveNow(ctx, t)
 	if err == nil {
@@ -119,7 +155,7 @@ func (t *Turn[S]) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...client.EffectOption,
 ) ([]byte, error) {
 	tracker := t.ownership.tracker
-	result, err := t.ownership.claim.Effect(watchdog.WithTracker(ctx, tracker), id, policy, t.streamingEffect(id, run), opts...)
+	result, err := t.ownership.claim.Effect(watchdog.WithTracker(t.step.Context(ctx), tracker), id, policy, t.streamingEffect(id, run), opts...)
 	if !tracker.hasEffects() {
 		t.Progress(0)
 	}
@@ -127,9 +163,10 @@ func (t *Turn[S]) Effect(
 }
 
 // Message waits for the next message in the agent's inbox. The next save consumes the message.
-// While Message waits, a transaction may change the state, as with [Turn.Wait]. Message returns
-// [ErrStopping] if the agent is being stopped. A step may receive at most hawser.MaxConsumed
-// messages.
+// While Message waits, a transaction may change the state, as with [Turn.Wait]. If that is the step's
+// first wait, the step may change the same fields without a conflict, so read the state only afterwards.
+// Message returns [ErrStopping] if the agent is being stopped. A step may receive at most
+// hawser.MaxConsumed messages.
 //
 // Under [Serve], Message does not wait. It returns [ErrNoMessage] if the inbox is empty, if the step
 // has taken as many messages as one save can consume, or if the message arrived after the wake time,
@@ -142,7 +179,13 @@ func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 	if err != nil {
 		return m, err
 	}
+	t.hasBegun = true
 	t.load.consumed++
+	if t.ownership.cfg.Participant.Prepare != nil { // a repeat after a conflict gets this copy
+		t.unsaved.take(cloneMessage(m))
+	} else {
+		t.unsaved.take(hawser.Message{Number: m.Number})
+	}
 	t.opts = append(t.opts, client.Consume(m.Number))
 	return m, nil
 }
@@ -161,6 +204,9 @@ func (t *Turn[S]) Send(to string, payload []byte, opts ...client.MessageOption) 
 // step.
 func (t *Turn[S]) With(opts ...client.SaveOption) {
 	t.opts, t.urgent = append(t.opts, opts...), true
+	for _, id := range link.Of(t.ownership.client).EndedEffects(opts) {
+		t.step.EndEffect(t.step.Agent, id)
+	}
 }
 
 // Woke reports whether the agent's wake time caused this step. The save of the step clears that wake

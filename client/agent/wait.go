@@ -26,8 +26,12 @@ import (
 // that includes only the transaction's changes.
 //
 // The maps, slices and pointers that the step took from the state stay valid, unless a commit has
-// changed their content. A later write to such a part is lost, and causes a warning. Fields that JSON
-// omits keep their values too, so keep caches outside the state.
+// changed their content. Fields that JSON omits keep their values too, so keep caches outside the state.
+//
+// The first committer wins. If the step changes a field that a commit has changed during a wait, or writes
+// to a part that a commit has replaced, the step is not saved, and runs again from the saved state. That is
+// no failure, but a second conflict in a row causes a backoff. So that it finishes, the repeat withholds its
+// votes in Wait for up to 5 s in all, except while it waits for an answer or a transaction.
 //
 // The call must not access the state, and must not use any method of the turn except Effect, Ask,
 // Stream and Progress. Wait returns the call's error, or the reason that the step cannot continue.
@@ -36,7 +40,7 @@ func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) er
 	if err != nil {
 		return err
 	}
-	if lost := t.ownership.waitUnlocked(t, func() { err = call(ctx) }); lost != nil {
+	if lost := t.ownership.waitUnlocked(t, false, func() { err = call(ctx) }); lost != nil {
 		return joinCause(lost, err)
 	}
 	return err
@@ -54,12 +58,15 @@ func (t *Turn[S]) checkNotWaiting() error {
 }
 
 // waitUnlocked releases the state lock while wait runs, so that transactions can change the state.
-// It returns once the step holds the lock again.
-func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
+// It returns once the step holds the lock again. isOpening is set for the step's opening wait for a
+// message, after which the step may change the fields that transactions have changed.
+func (t *ownership[S]) waitUnlocked(turn *Turn[S], isOpening bool, wait func()) error {
+	turn.hasBegun = turn.hasBegun || !isOpening
 	t.state = turn.State // the step may have assigned a new pointer to turn.State
 	t.stepWaiting = true
-	t.lock.release(stepHolder)
+	endWithholding := turn.withholding.unlock(t.lock)
 	wait()
+	endWithholding()
 	t.tracker.pause(aTransaction)
 	defer t.tracker.resume()
 	if err := t.relock(); err != nil {
@@ -67,8 +74,10 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 	}
 	t.stepWaiting = false
 	if turn.State != nil && t.state != turn.State { // a transaction replaced the state
-		if c, found := t.overlap.Resume(turn.State, t.state); found {
-			t.warn(overwritten, c.Path, c.Txn)
+		if isOpening {
+			t.overlap.Accept()
+		} else if c, found := t.overlap.Resume(turn.State, t.state); found {
+			turn.noteConflict(c)
 		}
 		*turn.State = *t.state // overwrite the value instead of replacing the pointer, because the step may have kept a copy of the pointer
 	} else {
@@ -81,6 +90,9 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 // after that context ends. If a transaction keeps the lock long after Run was stopped, relock ends the
 // ownership, and the next owner completes the transaction.
 func (t *ownership[S]) relock() error {
+	if t.lock.heldBy(stepHolder) { // the step has withheld its votes
+		return context.Cause(t.ctx)
+	}
 	if err := t.lock.acquire(t.ctx, t.stopping, stepHolder); !errors.Is(err, ErrStopping) {
 		return err
 	}
@@ -93,10 +105,10 @@ func (t *ownership[S]) relock() error {
 
 // awaitOwn waits for a transaction that the step goroutine started and in which this agent itself
 // is a participant.
-func (t *ownership[S]) awaitOwn(wait func()) error {
-	if t.current == nil || !t.lock.heldBy(stepHolder) { // the caller is between steps or inside Wait, so the state is already unlocked
+func (t *Turn[S]) awaitOwn(wait func()) error {
+	if !t.ownership.lock.heldBy(stepHolder) { // the caller is inside Wait
 		wait()
 		return nil
 	}
-	return t.waitUnlocked(t.current, wait)
+	return t.ownership.waitUnlocked(t, false, wait)
 }

@@ -15,14 +15,6 @@ import (
 type hazard struct{ problem, remedy string }
 
 var (
-	lostWrite = hazard{
-		"a step wrote to a part of the state that a transaction had replaced, so the write is not saved",
-		"take that part from t.State again after the wait",
-	}
-	overwritten = hazard{
-		"a step has changed a field that a transaction changed during the step's wait",
-		"if the step used a value from before the wait, it has overwritten the transaction; read t.State after the wait",
-	}
 	staleCache = hazard{
 		"a field that JSON omits has kept its value across a commit, so a cache in it may be stale",
 		"keep caches and other unsaved data outside the state, and compute them again after a wait",

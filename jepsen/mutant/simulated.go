@@ -65,7 +65,7 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 		{
 			Name: "save-erases-commit", Defect: "a transaction moves the owner's handle, so a save from an older load succeeds",
 			By:   []string{"money adds up"},
-			File: "client/participant_view.go", Change: []string{"p.Commit != nil && !p.KeepPosition", "true"},
+			File: "client/participant_view.go", Change: []string{"movesHandle: stepping.AppliesCommits(ctx, a.id)", "movesHandle: true"},
 			Faults: []string{"kill-client"}, Workloads: []string{"orders"},
 		},
 		{

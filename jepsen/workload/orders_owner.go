@@ -30,7 +30,6 @@ func (o *Orders) serve(ctx context.Context, id int, a *client.Agent, rng *rand.R
 	}}
 	if rng.IntN(2) == 0 { // this owner must acknowledge decisions
 		participant.Commit = func(context.Context, hawser.TxnID, uint64) error { return nil }
-		participant.KeepPosition = true
 	}
 	owning, stop := context.WithTimeout(ctx, time.Duration(2+rng.IntN(15))*time.Second)
 	var saver sync.WaitGroup

@@ -7,12 +7,17 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"maps"
 	"strconv"
 	"strings"
 )
 
-// leaves holds the numbers, strings and booleans of a state, by their JSON pointer.
+// leaves holds the numbers, strings and booleans of a state, by their JSON pointer. It also marks the objects,
+// because the member of a set has no content.
 type leaves map[string]any
+
+// object marks a JSON object in [leaves].
+type object struct{}
 
 var escaper = strings.NewReplacer("~", "~0", "/", "~1")
 
@@ -36,6 +41,7 @@ func (l leaves) add(path string, value any) {
 	switch value := value.(type) {
 	case nil:
 	case map[string]any:
+		l[path] = object{}
 		for key, item := range value {
 			l.add(path+"/"+escaper.Replace(key), item)
 		}
@@ -46,6 +52,17 @@ func (l leaves) add(path string, value any) {
 	default:
 		l[path] = value
 	}
+}
+
+// Differs reports whether two states differ at or below the path of the conflict.
+func (c Conflict) Differs(a, b any) bool {
+	prefix := strings.TrimSuffix(c.Path, "/") + "/"
+	below := func(state any) leaves {
+		all := leavesOf(state)
+		maps.DeleteFunc(all, func(path string, _ any) bool { return !strings.HasPrefix(path+"/", prefix) })
+		return all
+	}
+	return !maps.Equal(below(a), below(b))
 }
 
 // maxFields limits the changed fields that are watched during one step.

@@ -74,9 +74,15 @@ func (o *Overlap) Resume(before, after any) (c Conflict, found bool) {
 	old := leavesOf(before)
 	c, found = o.fields.takeChanged(old)
 	o.fields.add(txn, old, leavesOf(after))
+	o.Accept()
+	return c, found
+}
+
+// Accept is like [Overlap.Resume], but lets the step change the fields that the commits have changed. A write
+// to a replaced part is still lost.
+func (o *Overlap) Accept() {
 	o.held = nil
 	o.commits = 0
-	return c, found
 }
 
 // LostWrites returns the replaced parts that the step has changed, and has not put back into its state.

@@ -23,13 +23,13 @@ import (
 // exactly if no transaction has committed since its last load or save.
 //
 // Method: a random sequence of loads, saves, commits, aborts and pauses runs in virtual time, for
-// each safe form of the program, in a new and in an aged cluster. Prepare restores through the
+// each form of the program, in a new and in an aged cluster. Prepare restores through the
 // owner's handle.
 func TestParticipate_Model(t *testing.T) {
 	commit := func(context.Context, hawser.TxnID, uint64) error { return nil }
 	for name, form := range map[string]owner{
 		"without Commit": {},
-		"KeepPosition":   {participant: client.Participant{Commit: commit, KeepPosition: true}},
+		"with Commit":    {participant: client.Participant{Commit: commit}},
 		"ExpectVersion":  {participant: client.Participant{Commit: commit}, expectsVersion: true},
 	} {
 		for kind, isAged := range map[string]bool{"new": false, "aged": true} {

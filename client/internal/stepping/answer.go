@@ -3,10 +3,7 @@
 
 package stepping
 
-import (
-	"context"
-	"log/slog"
-)
+import "context"
 
 type answerKey struct{}
 
@@ -21,18 +18,8 @@ func BeginAnswerWait(ctx context.Context) (end func(), err error) {
 	if begin, ok := ctx.Value(answerKey{}).(func() (func(), error)); ok {
 		return begin()
 	}
+	if scope := bindingOf(ctx, Goroutine()).scope; scope != nil {
+		return scope.Step.Yield(), nil
+	}
 	return func() {}, nil
-}
-
-type loggerKey struct{}
-
-// WithLogger returns a context in which [LoggerOf] returns the logger of an agent's runner.
-func WithLogger(ctx context.Context, log *slog.Logger) context.Context {
-	return context.WithValue(ctx, loggerKey{}, log)
-}
-
-// LoggerOf returns the logger from [WithLogger], or nil.
-func LoggerOf(ctx context.Context) *slog.Logger {
-	log, _ := ctx.Value(loggerKey{}).(*slog.Logger)
-	return log
 }

@@ -22,7 +22,7 @@ func step(ctx context.Context, t *agent.Turn[[]string]) error {
 	}
 	text := string(m.Payload)
 	for _, task := range []string{"draft", "review"} {
-		id := fmt.Sprint(len(*t.State), "/", task) // the same in each repetition of this step
+		id := fmt.Sprint(m.Number, "/", m.SentAt.UnixNano(), "/", task) // names the request, in each repetition of this step
 		text, err = client.EffectJSON(ctx, t, id, hawser.OnUnknownRetry, func(context.Context, string) (string, error) {
 			log.Println(t.Name(), "calls the model for a", task)
 			time.Sleep(3 * time.Second) // call your model here

@@ -138,7 +138,7 @@ func (p *Participant) Participate(ctx context.Context) error {
 	group.Go(func() { p.keepRecovering(ctx) })
 	return p.cfg.Claim.Participate(ctx, client.Participant{
 		Prepare: p.Prepare, Commit: p.Commit, Rollback: p.Rollback,
-		Schema: p.cfg.Schema, ContentType: p.cfg.ContentType, KeepPosition: true,
+		Schema: p.cfg.Schema, ContentType: p.cfg.ContentType,
 	})
 }
 

@@ -1,0 +1,378 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+)
+
+// wantNoFailure checks that no runner has reported a failure or a stall.
+func (m *market) wantNoFailure() {
+	m.t.Helper()
+	if len(m.failures) > 0 {
+		m.t.Errorf("got the failure %v", <-m.failures)
+	}
+	if warnings := m.log.matches(`(WARN.*)`); len(warnings) > 0 {
+		m.t.Errorf("got the warnings %q", warnings)
+	}
+}
+
+// overwriteDeposit subtracts a fee from the balance before a wait. The first attempt gets 30 credits in that wait.
+func (m *market) overwriteDeposit(ctx context.Context, turn *purseTurn) error {
+	before := turn.State.Credits
+	err := turn.Wait(ctx, func(context.Context) error {
+		if m.attempts.Load() > 1 {
+			return nil
+		}
+		return m.deposit(30)
+	})
+	turn.State.Credits = before - 1
+	return err
+}
+
+// flood deposits one credit 20 times per second. stop returns the number of commits.
+func (m *market) flood() (stop func() int) {
+	var commits atomic.Int32
+	var isOver atomic.Bool
+	var deposits sync.WaitGroup
+	deposits.Go(func() {
+		for !isOver.Load() {
+			deposits.Go(func() {
+				if m.deposit(1) == nil {
+					commits.Add(1)
+				}
+			})
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+	stop = func() int {
+		isOver.Store(true)
+		deposits.Wait()
+		return int(commits.Load())
+	}
+	m.t.Cleanup(func() { stop() })
+	return stop
+}
+
+// Claim: a step that overwrites a commit is repeated with its message, under the same claim and without a
+// failure. The first attempt sends nothing.
+func TestConflict_RepeatsTheStep(t *testing.T) {
+	inEachMarket(t, func(t *testing.T, m *market) {
+		fences := make(chan uint64, 2)
+		m.run(m.c, "ada", m.handler(func(ctx context.Context, turn *purseTurn) error {
+			fences <- turn.Claim().Fence().Token
+			turn.Send(shop, []byte("receipt"))
+			return m.overwriteDeposit(ctx, turn)
+		}))
+		m.order(ada)
+		m.awaitOrders(ada, 1)
+		m.wantCredits(ada, 129)
+		m.wantAttempts(2)
+		m.wantNoFailure()
+		if first, second := <-fences, <-fences; first != second {
+			t.Errorf("the repeat has the fence %d, want %d", second, first)
+		}
+		if got := waitingFor(t, m.c, shop); len(got) != 1 {
+			t.Errorf("the shop has got %q, want one receipt", got)
+		}
+	})
+}
+
+// Claim: a step with a conflict saves nothing, whatever it does afterwards.
+func TestConflict_CannotBeEscaped(t *testing.T) {
+	for name, rest := range map[string]agent.Step[purse]{
+		"a save whose error is ignored": func(ctx context.Context, turn *purseTurn) error {
+			_, _ = turn.Save(ctx)
+			return nil
+		},
+		"a save whose error is replaced": func(ctx context.Context, turn *purseTurn) error {
+			if _, err := turn.Save(ctx); err != nil {
+				return errors.New("cannot save")
+			}
+			return nil
+		},
+		"another wait": func(ctx context.Context, turn *purseTurn) error { return turn.Wait(ctx, think(time.Second)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMarket(t, "Serve", func(_ *testing.T, m *market) {
+				m.buy(func(ctx context.Context, turn *purseTurn) error {
+					return errors.Join(m.overwriteDeposit(ctx, turn), rest(ctx, turn))
+				})
+				m.wantCredits(ada, 129)
+				m.wantNoFailure()
+			})
+		})
+	}
+}
+
+// Claim: a step that subtracts a fee after each of its own payments finishes in its second attempt, with exact
+// books.
+func TestConflict_WithOwnCommits(t *testing.T) {
+	inEachMarket(t, func(_ *testing.T, m *market) {
+		m.buy(func(ctx context.Context, turn *purseTurn) error {
+			for range 20 {
+				if err := m.pay(ctx, ada); err != nil {
+					return err
+				}
+				turn.State.Credits--
+			}
+			return nil
+		})
+		m.wantCredits(ada, 100-20*31)
+		m.wantAttempts(2)
+		m.wantNoFailure()
+	})
+}
+
+// Claim: a step that saves before or after each payment finishes with exact books, and without a backoff.
+func TestConflict_WithOwnCommitsAndSaves(t *testing.T) {
+	for _, savesFirst := range []bool{false, true} {
+		inMarket(t, "Run", func(_ *testing.T, m *market) {
+			m.openShop()
+			m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
+				for turn.State.Orders < 3 {
+					if savesFirst {
+						if _, err := turn.Save(ctx); err != nil {
+							return err
+						}
+					}
+					if err := m.pay(ctx, ada); err != nil {
+						return err
+					}
+					turn.State.Credits--
+					turn.State.Orders++
+					if _, err := turn.Save(ctx); err != nil {
+						return err
+					}
+				}
+				return agent.Done
+			})
+			m.awaitOrders(ada, 3)
+			m.wantCredits(ada, 7)
+			m.wantNoFailure()
+		})
+	}
+}
+
+// Claim: a loop that skips a payment which the state records continues through its conflicts.
+func TestConflict_WithRecordedPayments(t *testing.T) {
+	inMarket(t, "Run", func(_ *testing.T, m *market) {
+		m.openShop()
+		m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
+			for p := turn.State; p.Orders < 3; {
+				if isPaid := p.Credits < 100-31*p.Orders; !isPaid {
+					if err := m.pay(ctx, ada); err != nil {
+						return err
+					}
+				}
+				p.Credits--
+				p.Orders++
+				if _, err := turn.Save(ctx); err != nil {
+					return err
+				}
+			}
+			return agent.Done
+		})
+		m.awaitOrders(ada, 3)
+		m.wantCredits(ada, 7)
+		m.wantNoFailure()
+	})
+}
+
+// Claim: a step whose every repeat would conflict with a new commit of its own ends with an error.
+func TestConflict_StopsARunawayStep(t *testing.T) {
+	for name, pay := range map[string]func(context.Context, *market, *purseTurn) error{
+		"a new id in each attempt": func(ctx context.Context, m *market, _ *purseTurn) error {
+			_, err := client.TransactJSON(ctx, m.c, client.Txn{ID: fmt.Sprint(m.attempts.Add(1))}, map[string]int{ada: -30})
+			return err
+		},
+		"a new state before each payment": func(ctx context.Context, m *market, turn *purseTurn) error {
+			turn.State.Orders++
+			_, err := turn.Save(ctx)
+			return errors.Join(err, m.pay(ctx, ada))
+		},
+		"a save before the fee": func(ctx context.Context, m *market, turn *purseTurn) error {
+			paid := m.pay(ctx, ada)
+			_, err := turn.Save(ctx)
+			return errors.Join(paid, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMarket(t, "Run", func(t *testing.T, m *market) {
+				m.openShop()
+				m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
+					if m.purseOf(ada).Credits < 0 {
+						return errors.New("the purse is empty")
+					}
+					err := pay(ctx, m, turn)
+					turn.State.Credits--
+					return err
+				})
+				if err := <-m.failures; !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), "/Credits") {
+					t.Errorf("got %v, want an error that names the field", err)
+				}
+				m.wantCredits(ada, 40)
+			})
+		})
+	}
+}
+
+// Claim: the steps of a wallet that gets 20 commits per second finish, although they subtract a fee after a
+// model call. A model call that is an effect is made once, and so are a payment and a question.
+func TestConflict_BusyWalletFinishes(t *testing.T) {
+	inEachMarket(t, func(t *testing.T, m *market) {
+		m.run(m.c, "shop", func(ctx context.Context, turn *purseTurn) error {
+			question, err := turn.Message(ctx)
+			turn.Answer(question, nil)
+			return err
+		})
+		var calls atomic.Int32
+		m.run(m.c, "ada", m.handler(func(ctx context.Context, turn *purseTurn) error {
+			id := fmt.Sprint(turn.State.Orders)
+			err := turn.Wait(ctx, func(ctx context.Context) error {
+				_, called := turn.Effect(ctx, id, hawser.OnUnknownRetry, func(ctx context.Context, _ string) ([]byte, error) {
+					calls.Add(1)
+					return nil, think(time.Second)(ctx)
+				})
+				time.Sleep(300 * time.Millisecond) // a call that is no effect
+				_, asked := turn.Ask(ctx, shop, nil)
+				return errors.Join(called, asked)
+			})
+			err = errors.Join(err, m.pay(ctx, ada))
+			turn.State.Credits--
+			return err
+		}))
+		stop := m.flood()
+		m.order(ada)
+		m.order(ada)
+		m.awaitOrders(ada, 2)
+		m.wantCredits(ada, 100+stop()-2*31)
+		m.wantAttempts(4)
+		m.wantNoFailure()
+		if got := calls.Load(); got != 2 {
+			t.Errorf("got %d calls of the model, want 2", got)
+		}
+	})
+}
+
+// Claim: a repeat withholds its votes for 5 s in all, and a second conflict causes a backoff but no failure.
+func TestConflict_WithholdsVotesBriefly(t *testing.T) {
+	inEachMarket(t, func(t *testing.T, m *market) {
+		var waited time.Duration
+		m.buy(func(ctx context.Context, turn *purseTurn) error {
+			if m.attempts.Load() != 2 {
+				return m.overwriteDeposit(ctx, turn)
+			}
+			began := time.Now()
+			err := errors.Join(turn.Wait(ctx, think(3*time.Second)), turn.Wait(ctx, func(context.Context) error { return m.deposit(30) }))
+			waited = time.Since(began)
+			turn.State.Credits--
+			return err
+		})
+		if waited < 5*time.Second || waited > 5500*time.Millisecond {
+			t.Errorf("the repeat has voted after %v, want 5s", waited)
+		}
+		m.wantCredits(ada, 159)
+		if got := len(m.events.of(agent.Stalled)); got != 1 {
+			t.Errorf("got %d Stalled events, want 1", got)
+		}
+		if len(m.failures) > 0 {
+			t.Errorf("got the failure %v", <-m.failures)
+		}
+	})
+}
+
+// Claim: a repeat votes at once while it waits for a message, an answer or a transaction.
+func TestConflict_RepeatVotesForItsPartners(t *testing.T) {
+	for name, wait := range map[string]func(context.Context, *market, *purseTurn) error{
+		"a message": func(ctx context.Context, m *market, turn *purseTurn) error {
+			m.order(shop)
+			_, err := turn.Message(ctx)
+			return err
+		},
+		"an answer": func(ctx context.Context, _ *market, turn *purseTurn) error {
+			return turn.Wait(ctx, func(ctx context.Context) error {
+				_, err := turn.Ask(ctx, shop, nil)
+				return err
+			})
+		},
+		"an answer to the client": func(ctx context.Context, m *market, turn *purseTurn) error {
+			return turn.Wait(ctx, func(ctx context.Context) error {
+				_, err := m.c.Ask(ctx, shop, nil)
+				return err
+			})
+		},
+		"a transaction": func(ctx context.Context, m *market, _ *purseTurn) error { return m.pay(ctx, ada) },
+		"a transaction that precedes the wait": func(ctx context.Context, m *market, turn *purseTurn) error {
+			paid := make(chan error)
+			go func() { paid <- m.pay(ctx, ada) }()
+			time.Sleep(100 * time.Millisecond)
+			return turn.Wait(ctx, func(context.Context) error { return <-paid })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMarket(t, "Run", func(t *testing.T, m *market) {
+				m.run(m.c, "shop", func(ctx context.Context, turn *purseTurn) error {
+					request, err := turn.Message(ctx)
+					if err != nil {
+						return err
+					}
+					turn.Answer(request, nil)
+					if name == "a message" {
+						turn.Send(ada, nil)
+					}
+					return m.deposit(1)
+				})
+				m.run(m.c, "ada", m.handler(func(ctx context.Context, turn *purseTurn) error {
+					if m.attempts.Load() == 1 {
+						return m.overwriteDeposit(ctx, turn)
+					}
+					return wait(ctx, m, turn)
+				}))
+				began := time.Now()
+				m.order(ada)
+				m.awaitOrders(ada, 1)
+				if took := time.Since(began); took > 2*time.Second {
+					t.Errorf("the step took %v", took)
+				}
+				m.wantAttempts(2)
+			})
+		})
+	}
+}
+
+// Claim: a step cannot erase an empty member that a commit has added to a set.
+func TestConflict_InASet(t *testing.T) {
+	type set = map[string]struct{}
+	inMarket(t, "Run", func(t *testing.T, m *market) {
+		cfg := agent.Config[set]{Name: "members", New: func() *set { return &set{} }}
+		cfg.Participant.Prepare = func(_ context.Context, s *set, _ client.TxnRequest) (*set, error) {
+			(*s)["paid"] = struct{}{}
+			return s, nil
+		}
+		m.must(nil, agent.Run(t.Context(), m.c, cfg, func(ctx context.Context, turn *agent.Turn[set]) error {
+			next := set{"step": {}}
+			maps.Copy(next, *turn.State)
+			err := transactWith(ctx, m.c, "members", "")
+			*turn.State = next
+			return cmp.Or(err, agent.Done)
+		}))
+		if got, err := client.RestoreJSON[set](t.Context(), m.c.Agent("members")); len(got) != 2 {
+			t.Errorf("got %v (%v), want two members", got, err)
+		}
+	})
+}
