@@ -10,8 +10,6 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
-
-	"golang.org/x/text/unicode/norm"
 )
 
 // DefaultNamespace is the namespace that is used if none is specified.
@@ -30,7 +28,7 @@ type AgentID struct {
 }
 
 // NewAgentID returns the id of the agent namespace/name. An empty namespace means
-// [DefaultNamespace]. The name is converted to Unicode normal form C, so that each name has one
+// [DefaultNamespace]. The name is converted with [Normalize], so that each name has one
 // spelling. Errors match [ErrInvalid].
 func NewAgentID(namespace, name string) (AgentID, error) {
 	if namespace == "" {
@@ -40,7 +38,7 @@ func NewAgentID(namespace, name string) (AgentID, error) {
 		return AgentID{}, err
 	}
 	if utf8.ValidString(name) && len(name) <= MaxAgentName {
-		name = norm.NFC.String(name)
+		name = Normalize(name)
 	}
 	if err := checkName(name); err != nil {
 		return AgentID{}, err
@@ -73,7 +71,7 @@ func CheckNamespace(ns string) error {
 	return nil
 }
 
-// NewPrefix returns prefix in Unicode normal form C, like agent names. It returns an error that
+// NewPrefix converts prefix with [Normalize], like agent names. It returns an error that
 // matches [ErrInvalid] unless prefix consists of whole segments of a valid name. The empty prefix
 // matches every agent.
 func NewPrefix(prefix string) (string, error) {
@@ -81,7 +79,7 @@ func NewPrefix(prefix string) (string, error) {
 		return "", nil
 	}
 	if utf8.ValidString(prefix) && len(prefix) <= MaxAgentName {
-		prefix = norm.NFC.String(prefix)
+		prefix = Normalize(prefix)
 	}
 	return prefix, checkName(strings.TrimSuffix(prefix, "/"))
 }
@@ -99,7 +97,7 @@ func checkName(name string) error {
 		if isJoiner(r) && joins(name[:i], name[i+utf8.RuneLen(r):]) {
 			continue
 		}
-		if unicode.Is(unicode.Cc, r) || unicode.Is(unicode.Cf, r) || unicode.Is(unicode.Zl, r) || unicode.Is(unicode.Zp, r) {
+		if unicode.Is(invisible, r) {
 			return invalid("agent name", name, "holds a control or formatting character")
 		}
 	}

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"golang.org/x/text/unicode/norm"
 )
 
 // Limits of tags.
@@ -24,12 +22,12 @@ const (
 	MaxOrder = 1<<53 - 1
 )
 
-// NewTag returns tag in Unicode normal form C, so that each tag has one spelling. It returns an
+// NewTag converts tag with [Normalize], so that each tag has one spelling. It returns an
 // error that matches [ErrInvalid] unless the result is 1 to [MaxTag] bytes of UTF-8 without control
 // characters.
 func NewTag(tag string) (string, error) {
 	if len(tag) <= 4*MaxTag { // normalization cannot shorten a longer text to MaxTag
-		tag = norm.NFC.String(tag)
+		tag = Normalize(tag)
 	}
 	switch {
 	case tag == "":

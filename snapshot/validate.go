@@ -200,7 +200,7 @@ func (o *orderChecker) add(item Item) error {
 // normalized as the API requires. A cluster refuses to import an item that fails this check.
 //
 // The check is not part of [ParseItem], because all replicas must get the same result from
-// ParseItem. Normalization depends on the Unicode tables that a program was built with.
+// ParseItem. Releases up to 0.9.0 normalize names with the Unicode tables of their Go release.
 func CheckNames(item Item) error {
 	switch item := item.(type) {
 	case *Policy:

@@ -25,6 +25,10 @@ func TestVerify_Names(t *testing.T) {
 		"../x":             {func(_ *Policy, _ *Agent, v *Version) { v.DerivedFrom = []hawser.VersionRef{ref} }, 0},
 		"a//b":             {func(p *Policy, _ *Agent, _ *Version) { p.Prefix = "a//b" }, 0},
 		"nothing is wrong": {func(*Policy, *Agent, *Version) {}, 0},
+		"nothing is wrong in Unicode 15": {func(p *Policy, a *Agent, _ *Version) {
+			p.Prefix = "\U00016d63\U00016d67" // Unicode 16 composes these vowels
+			a.ID = id(p.Prefix + "/\U00016d69")
+		}, 0},
 	} {
 		s := &sample{states: map[hawser.VersionRef][]byte{}}
 		policy := &Policy{hawser.Policy{Namespace: "default", Retention: hawser.Retention{KeepLast: 1}}}
@@ -34,7 +38,7 @@ func TestVerify_Names(t *testing.T) {
 		test.change(policy, agent, s.version(agent, 1, state, 1, 0))
 		report := verify(t, open(t, pack(t, s.items)))
 		switch {
-		case name == "nothing is wrong":
+		case strings.HasPrefix(name, "nothing is wrong"):
 			if !report.OK() {
 				t.Error(report.Err())
 			}

@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/layout"
@@ -246,7 +244,7 @@ func verdictOnValue(metadata map[string]json.RawMessage, tag string) verdict {
 	isWanted := func(value json.RawMessage) bool {
 		text := string(value)
 		_ = json.Unmarshal(value, &text) // a number keeps its JSON text
-		return norm.NFC.String(text) == wanted
+		return hawser.Normalize(text) == wanted
 	}
 	var list []json.RawMessage
 	switch value := metadata[key]; {

@@ -4,6 +4,7 @@
 // The wait of a served agent's save for a recipient whose inbox is full.
 
 import { HawserError } from "../base/errors.js";
+import { normalize } from "../base/spelling.js";
 import type { Owned } from "../store/agent.js";
 import type { Slot } from "../workers/due.js";
 
@@ -251,7 +252,7 @@ class Wait {
 
   /** Reports whether the recipient may be another agent that this worker serves. */
   #isServed({ agents }: Refusal): boolean {
-    return agents.some((name) => name !== this.#save.own.name && `${name.normalize()}/`.startsWith(`${this.#prefix}/`));
+    return agents.some((name) => name !== this.#save.own.name && `${normalize(name)}/`.startsWith(`${this.#prefix}/`));
   }
 
   /** Fails the step if the save has kept its slot for too long, or may have waited that long for its own inbox. */

@@ -4,6 +4,7 @@
 // Wake times, and the labels that store them.
 
 import { invalid } from "./errors.js";
+import { normalize } from "./spelling.js";
 
 export const queueLabel = "hawser.queue";
 export const wakeLabel = "hawser.wake";
@@ -25,7 +26,7 @@ export function millis(time: Date | number): number {
 
 /** Returns the prefix of a queue as the cluster stores it. */
 export function checkedPrefix(prefix: string): string {
-  const trimmed = typeof prefix === "string" && prefix.replace(/\/$/, "").normalize();
+  const trimmed = typeof prefix === "string" && normalize(prefix.replace(/\/$/, ""));
   if (trimmed) return trimmed;
   throw invalid(`the prefix must be the first segments of the agents' names, such as "chat", not ${JSON.stringify(prefix)}`);
 }
@@ -33,7 +34,7 @@ export function checkedPrefix(prefix: string): string {
 /** Returns the labels for the option `wake` of a save. */
 export function wakeLabels(agent: string, { queue, at }: Wake): Record<string, string> {
   const prefix = checkedPrefix(queue);
-  if (!`${agent.normalize()}/`.startsWith(`${prefix}/`)) {
+  if (!`${normalize(agent)}/`.startsWith(`${prefix}/`)) {
     throw invalid(`cannot wake agent ${agent} in the queue ${prefix}: the queue must be a prefix of the agent's name`);
   }
   return { [queueLabel]: prefix, [wakeLabel]: String(millis(at)) };

@@ -15,7 +15,6 @@ import enum
 import logging
 import math
 import threading
-import unicodedata
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -23,6 +22,7 @@ from typing import NamedTuple
 from .._base.errors import HawserError, Unavailable
 from .._base.jitter import with_jitter
 from .._base.monotonic import now
+from .._base.spelling import normalize
 from .._store.agent import Owned
 from .._tasks.waits import Wait
 
@@ -106,7 +106,7 @@ class FullInboxes:
 
     def is_served(self, agent: str) -> bool:
         """Report whether an agent is under the worker's prefix."""
-        return (unicodedata.normalize("NFC", agent) + "/").startswith(self._prefix)
+        return (normalize(agent) + "/").startswith(self._prefix)
 
     def warn(self, sender: str, full: Recipients) -> None:
         """Log that a save waits, unless the worker has done so recently."""

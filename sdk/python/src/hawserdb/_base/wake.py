@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import datetime
 import math
-import unicodedata
 from collections.abc import Callable
 
 from .errors import Invalid
+from .spelling import normalize
 
 QUEUE, WAKE = "hawser.queue", "hawser.wake"
 
@@ -34,7 +34,7 @@ def checked_prefix(prefix: str) -> str:
             "the prefix must be the first segments of the agents' names, such as 'chat', "
             f"not {prefix!r}"
         )
-    return unicodedata.normalize("NFC", prefix.rstrip("/"))
+    return normalize(prefix.rstrip("/"))
 
 
 def wake_labels(
@@ -45,7 +45,7 @@ def wake_labels(
     if not (is_pair and isinstance(wake[1], (datetime.datetime, datetime.timedelta))):
         raise Invalid(f"wake must be a pair of a prefix and a datetime or timedelta, not {wake!r}")
     prefix, when = checked_prefix(wake[0]), wake[1]
-    if not unicodedata.normalize("NFC", agent + "/").startswith(prefix + "/"):
+    if not normalize(agent + "/").startswith(prefix + "/"):
         raise Invalid(
             f"cannot wake agent {agent!r} in the queue {prefix!r}: "
             "the queue must be a prefix of the agent's name"

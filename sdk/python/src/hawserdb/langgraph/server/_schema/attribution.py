@@ -14,11 +14,11 @@ names the record.
 from __future__ import annotations
 
 import collections
-import unicodedata
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TypedDict
 
+from ...._base.spelling import normalize
 from .._common.wire import Json, listed
 
 MAX_TAG = 117  # bytes; no erasure can select a longer tag
@@ -51,7 +51,7 @@ class Attribution:
     @classmethod
     def of(cls, metadata: Json, inherited: Iterable[str] = ()) -> Attribution:
         """Return the attribution of a source with some metadata and inherited tags."""
-        tags = frozenset(map(_normalized, inherited))
+        tags = frozenset(map(normalize, inherited))
         overridden = _with_keys_of(metadata, tags)
         return cls(_tags_of(metadata) | (tags - overridden), overridden)
 
@@ -75,7 +75,7 @@ class Attribution:
         """Return the attribution for an existing record, which must keep its owners."""
         return Attribution(
             contributors=self.owners | self.contributors,
-            run_tags=self.run_tags.union(map(_normalized, run_tags)),
+            run_tags=self.run_tags.union(map(normalize, run_tags)),
         )
 
     def add_to(self, record: Attributed, metadata: Json) -> None:
@@ -96,17 +96,13 @@ def _key_of(tag: str) -> str:
     return tag.partition("=")[0]
 
 
-def _normalized(tag: str) -> str:
-    return unicodedata.normalize("NFC", tag)
-
-
 def _with_keys_of(metadata: Json, tags: Iterable[str]) -> frozenset[str]:
     return frozenset(tag for tag in tags if "=" in tag and metadata.get(_key_of(tag)) is not None)
 
 
 def _tags_of(metadata: Json) -> frozenset[str]:
     tags = (
-        _normalized(f"{key}={item}")
+        normalize(f"{key}={item}")
         for key, value in metadata.items()
         for item in listed(value)
         if key not in SERVER_KEYS and type(item) in (str, int, float)
