@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	runner "github.com/hawserdb/hawser/client/agent"
+	manual "github.com/hawserdb/hawser/internal/app/answer"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
@@ -26,7 +26,7 @@ type answerRequest struct {
 		Message  uint64          `json:"message,omitempty" doc:"the number of a question in the agent's inbox"`
 		Question string          `json:"question,omitempty" doc:"the exact text of a durable run's question"`
 		Version  uint64          `json:"version,omitempty" doc:"the version of the LangGraph thread that has the question"`
-		Answer   json.RawMessage `json:"answer" schema:"required" doc:"a string or any other JSON value"`
+		Answer   json.RawMessage `json:"answer" schema:"required" doc:"a string or any other JSON value. A message gets a string as text, or as a JSON string if the question is JSON and the text is not"`
 	} `body:"json"`
 }
 
@@ -54,7 +54,7 @@ func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error
 	if text, ok := decoded(payload).(string); ok {
 		payload = []byte(text)
 	}
-	return nil, runner.Answer(ctx, in.client, in.Name, in.Reply.Message, payload)
+	return nil, manual.Send(ctx, in.client, in.Name, in.Reply.Message, payload)
 }
 
 // answerRun records an answer in the state of a durable run, as hawserdb.durable does, and marks

@@ -17,8 +17,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	manual "github.com/hawserdb/hawser/internal/app/answer"
 )
 
 const flagCreate = "create"
@@ -143,7 +143,8 @@ func answerCommand(env *cmdutil.Env) *cli.Command {
 		Name: "answer", Usage: "answer a question on behalf of an agent that has no owner", ArgsUsage: "AGENT MESSAGE",
 		Description: `The answer (at most 64 KiB) is read from stdin or a file. MESSAGE is the number
 of a question in the agent's inbox ("hawser agent waiting" lists them). The command
-fails while the agent has an owner, because the owner must answer.
+fails while the agent has an owner, because the owner must answer. If the question is
+JSON and the answer is other text, the answer is sent as a JSON string.
 
 Examples:
    echo 'A Hawser at Sea' | hawser message answer editor 12`,
@@ -158,7 +159,7 @@ Examples:
 				return err
 			}
 			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
-				if err := agent.Answer(ctx, conn, c.Args().First(), number, payload); err != nil {
+				if err := manual.Send(ctx, conn, c.Args().First(), number, payload); err != nil {
 					return err
 				}
 				return env.Result(c, struct {
