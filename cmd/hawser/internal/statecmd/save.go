@@ -29,6 +29,9 @@ input, and saves only if the head is unchanged. A concurrent writer therefore ca
 conflict (exit code 4). If your state is based on an earlier restore, pass that version as
 --expect-version. Empty stdin is rejected.
 
+The new version keeps the head's schema, content type and wake time, unless a flag replaces
+or removes them. It has no other labels of the head, except in a durable run.
+
 If the outcome is unknown (exit code 6), the command prints a request ID. Repeat the
 command with --request-id: the save is executed only once.
 
@@ -49,10 +52,11 @@ Examples:
 			cmdutil.TagFlag("replace the agent's tags with `TAG`"),
 			&cli.Uint64Flag{Name: flagOrder, Usage: "with --tag: sort the agent by `N` in lists by tag", DefaultText: "its creation time in Unix microseconds"},
 			&cli.BoolFlag{Name: flagClearTags, Usage: "remove the agent's tags, which a save otherwise keeps"},
-			&cli.StringFlag{Name: "content-type", Usage: "record the content `TYPE` of the state"},
+			&cli.StringFlag{Name: flagContentType, Usage: "record the content `TYPE` of the state; \"\" removes it", DefaultText: "the head's"},
 			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "save under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "end the agent's current claim, and save"},
-			&cli.StringFlag{Name: "schema", Usage: "record the `SCHEMA` of the state"},
+			&cli.StringFlag{Name: flagSchema, Usage: "record the `SCHEMA` of the state; \"\" removes it", DefaultText: "the head's"},
+			&cli.BoolFlag{Name: flagClearWake, Usage: "remove the agent's wake time, which a save otherwise keeps"},
 			&cli.Uint64SliceFlag{Name: flagConsume, Usage: "consume message `N` of the agent's inbox with the save; can be repeated"},
 			&cli.StringSliceFlag{Name: flagDerived, Usage: "record that the state was computed from `AGENT@VERSION`; can be repeated"},
 		},
@@ -65,6 +69,13 @@ func runStateSave(env *cmdutil.Env, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	labels, err := cmdutil.LabelsFromFlag(c)
+	if err != nil {
+		return err
+	}
+	if _, hasWake := labels[hawser.LabelWake]; hasWake && c.Bool(flagClearWake) {
+		return cmdutil.UsageErrorf("--%s and the label %s are mutually exclusive", flagClearWake, hawser.LabelWake)
+	}
 	in, err := env.OpenInput(c.String(cmdutil.FlagFile), "state", hawser.MaxStateSize)
 	if err != nil {
 		return err
@@ -74,22 +85,31 @@ func runStateSave(env *cmdutil.Env, c *cli.Context) error {
 	// Under "hawser agent run", save as the owning instance.
 	err = cmdutil.WithCalls(c, env.Getenv(cmdutil.EnvInstance), func(conn *client.Client, call cmdutil.Caller) error {
 		agent := conn.Agent(c.Args().First())
-		if !c.IsSet(cmdutil.FlagExpectVersion) && !c.Bool(flagOverwrite) && !c.IsSet(cmdutil.FlagRequestID) {
+		var head hawser.Version
+		readHead := func(ctx context.Context) (err error) {
+			head, err = headOf(ctx, agent)
+			return err
+		}
+		hasCondition := c.IsSet(cmdutil.FlagExpectVersion) || c.Bool(flagOverwrite) || c.IsSet(cmdutil.FlagRequestID)
+		if !hasCondition {
 			// Read the agent's head version now, before the input has been read to its end. The
 			// input cannot be based on a version that another writer saves later, so such a save
 			// must cause a conflict.
-			if err := call(func(ctx context.Context) error {
-				head, err := headNumber(ctx, agent)
-				options = append(options, client.ExpectVersion(head))
-				return err
-			}); err != nil {
+			if err := call(readHead); err != nil {
 				return err
 			}
+			options = append(options, client.ExpectVersion(head.Number))
 		}
 		state, err := in.Read()
 		if err != nil {
 			return err
 		}
+		if hasCondition { // the input may take long, and the save follows the version that is the head afterwards
+			if err := call(readHead); err != nil {
+				return err
+			}
+		}
+		options = append(options, metadataOptions(c, head, labels)...)
 		return cmdutil.CallTransfer(c, func(ctx context.Context) (err error) {
 			v, err = agent.Save(ctx, state, options...)
 			return err
@@ -102,20 +122,6 @@ func runStateSave(env *cmdutil.Env, c *cli.Context) error {
 		return err
 	}
 	return env.Result(c, cmdutil.NewVersionView(v), "saved version %d of %s: %d bytes, sha256 %s\n", v.Number, cmdutil.Escape(v.Agent.String()), v.Size, v.SHA256)
-}
-
-// headNumber returns the number of an agent's head, or 0 if it has none.
-func headNumber(ctx context.Context, agent *client.Agent) (uint64, error) {
-	info, err := agent.Show(ctx)
-	switch {
-	case errors.Is(err, hawser.ErrNotFound):
-		return 0, nil
-	case err != nil:
-		return 0, err
-	case info.Version == nil:
-		return 0, nil
-	}
-	return info.Version.Number, nil
 }
 
 func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) {
@@ -146,11 +152,7 @@ func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) 
 	} else if fence != 0 {
 		options = append(options, client.WithFence(fence))
 	}
-	labels, err := cmdutil.LabelsFromFlag(c)
-	if err != nil {
-		return nil, err
-	}
-	options = append(append(options, client.Labels(labels)), tagOptions(c)...)
+	options = append(options, tagOptions(c)...)
 	if numbers := c.Uint64Slice(flagConsume); len(numbers) > 0 {
 		options = append(options, client.Consume(numbers...))
 	}
@@ -161,7 +163,7 @@ func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) 
 		}
 		options = append(options, client.DerivedFrom(ref))
 	}
-	return append(options, client.ContentType(c.String("content-type")), client.Schema(c.String("schema")), client.ReadBase()), nil
+	return append(options, client.ReadBase()), nil
 }
 
 const (
