@@ -5,7 +5,7 @@
 
 import { getToolName, readUIMessageStream, type UIMessage, type UIMessageChunk } from "ai";
 import { hasCode, type ServeTurn } from "hawserdb";
-import { discardChunks, setLabels } from "hawserdb/adapter";
+import { discardChunks, saveWithoutProgress, setLabels } from "hawserdb/adapter";
 import { question, toolCalls } from "./calls.js";
 import { addChunk, labelNames, newestRequest, type Piece, plain, type State, toJson } from "./format.js";
 
@@ -85,6 +85,11 @@ export class Transcript {
     return this.#save(this.state.open?.id ?? "");
   }
 
+  /** Saves only a change of the open request. A tool that the retry calls again then gets its earlier transaction. */
+  saveRequest(): Promise<void> {
+    return this.#save(this.state.open?.id ?? "", false);
+  }
+
   /** Adds the last chunk of the open request, and saves the answer. */
   async finish(last: UIMessageChunk): Promise<void> {
     const request = this.state.open?.id ?? "";
@@ -93,18 +98,18 @@ export class Transcript {
     await this.#save(request);
   }
 
-  async #save(request: string): Promise<void> {
+  async #save(request: string, isProgress = true): Promise<void> {
     await this.#rebuild();
     const count = newestRequest(this.state.chunks).length;
     this.#label({ [labelNames.request]: request, [labelNames.chunks]: String(count) });
-    await this.commit();
+    await this.commit(isProgress);
     this.#savedChunks = count;
   }
 
   /** Saves the state as it is, and consumes the received message. */
-  async commit(): Promise<void> {
+  async commit(isProgress = true): Promise<void> {
     try {
-      await this.#turn.save();
+      await (isProgress ? this.#turn.save() : saveWithoutProgress(this.#turn));
     } catch (error) {
       if (hasCode(error, "storage_full", "too_large", "invalid")) return this.#reject(error);
       this.isBroken = true;

@@ -107,7 +107,7 @@ class Attempt<TOOLS extends ToolSet> {
   async #update(changes: Partial<OpenRequest>): Promise<void> {
     const { state } = this.#turn;
     state.open = { ...(state.open as OpenRequest), ...changes };
-    await this.#transcript.save();
+    await this.#transcript.saveRequest();
   }
 
   async run(isRetry: boolean): Promise<void> {

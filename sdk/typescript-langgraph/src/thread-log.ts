@@ -463,7 +463,7 @@ export class ThreadLog extends Remembered {
       this.#writeAs(own);
       return work().finally(() => this.#writeAs(free));
     };
-    await free.claim(owning, { timeout: 0 });
+    await this.#claim(owning, { timeout: 0 });
   }
 
   async #remove(isGone: (version: Version) => boolean): Promise<void> {
@@ -515,7 +515,7 @@ export class ThreadLog extends Remembered {
     if (this.takeover?.config && !this.takeover.run) return work(this.takeover.claim.own.signal);
     this.users++;
     try {
-      return await this.#unclaimed.claim(async (own) => {
+      return await this.#claim(async (own) => {
         await this.inTurn(async () => this.#writeAs(own));
         try {
           return await work(own.signal);
@@ -526,6 +526,11 @@ export class ThreadLog extends Remembered {
     } finally {
       this.users--;
     }
+  }
+
+  /** Claims the agent with a new handle, which starts at the newest version. `#writeAs` makes the log load that version. */
+  #claim<T>(work: (own: Owned) => Promise<T>, options?: ClaimOptions): Promise<T> {
+    return this.#hawser.agent(this.#unclaimed.name).claim(work, options);
   }
 
   #writeAs(agent: Agent): void {

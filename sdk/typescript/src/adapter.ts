@@ -30,7 +30,7 @@ export {
   textOfId,
   textOfSegment,
 } from "./adapters/shared.js";
-export { discardChunks, effectStatus, setLabels } from "./adapters/turns.js";
+export { discardChunks, effectStatus, saveWithoutProgress, setLabels } from "./adapters/turns.js";
 export { invalid } from "./base/errors.js";
 export { scrub } from "./base/scrub.js";
 export { causes, type Failure, isTimeout, isTransient, statusOf } from "./base/transient.js";

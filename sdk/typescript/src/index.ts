@@ -12,6 +12,8 @@ export { type Done, done, type RunOptions, type Step, type Turn } from "./agents
 export type { ServeOptions, ServeStep, ServeTurn } from "./agents/serve.js";
 export type {
   Committed,
+  NewVersions,
+  Repeatable,
   TransactOnceOptions,
   TransactOptions,
   TransactResult,

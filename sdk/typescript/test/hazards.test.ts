@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { after, before, beforeEach, mock, test } from "node:test";
 import { ChangedFields } from "../src/agents/changed-fields.js";
 import { done, type Owned, type Step, type TxnRequest } from "../src/index.js";
-import { changedAgain, schemaDropped, skipped } from "../src/store/hazards.js";
+import { schemaDropped } from "../src/store/hazards.js";
 import { type Server, startServer } from "../src/testing.js";
 
 let hawser: Server;
@@ -19,28 +19,42 @@ after(() => hawser.stop());
 const warn = mock.method(console, "warn", () => {});
 beforeEach(() => warn.mock.resetCalls());
 const lines = () => warn.mock.calls.map((call) => String(call.arguments[0]));
-const logged = () => lines().flatMap((line) => [changedAgain, schemaDropped, skipped].filter((text) => line.includes(text)));
+const logged = () => lines().flatMap((line) => [schemaDropped].filter((text) => line.includes(text)));
 const long = { timeout: 120_000, ttl: 30_000 }; // nothing may expire on a busy machine
 const saveElsewhere = (name: string) => hawser.agent(name).claim((own) => own.save(1), long);
 
-test("a claim that skips versions warns once", async () => {
-  const saves = { single: (own: Owned) => own.save(2), batch: (own: Owned) => hawser.saveAll([[own, 2]]) };
+test("a claim never moves a handle past its state", async () => {
+  const saves = {
+    single: (own: Owned) => own.save(2),
+    batch: (own: Owned) => hawser.saveAll([[own, 2]]),
+    sending: (own: Owned) => own.save(2, { send: [[own.name, "hello"]] }),
+  };
   for (const [name, save] of Object.entries(saves)) {
-    warn.mock.resetCalls();
     const agent = hawser.agent(name);
     await agent.load({ default: 0 });
+    // The handle first knows that the agent does not exist, and then knows a version.
     for (let i = 0; i < 2; i++) {
       await saveElsewhere(name);
+      await assert.rejects(agent.claim<unknown>(save, long), { code: "conflict" });
+      assert.equal(await agent.claim((own) => own.loadNewer(), long), 1);
       await agent.claim<unknown>(save, long);
-      assert.deepEqual(logged(), [skipped]);
     }
   }
+});
+
+test("a claim saves without a load if its handle has no state, or overwrites", async () => {
+  const agent = hawser.agent("blind");
+  await saveElsewhere(agent.name);
+  await agent.claim((own) => own.save(2), long);
+  await saveElsewhere(agent.name);
+  await agent.claim((own) => own.save(3, { overwrite: true }), long);
+  assert.equal(await agent.load(), 3);
 });
 
 test("a claim with a current state is silent", async () => {
   const agent = hawser.agent("current");
   await agent.save(0);
-  for (const load of [(own: Owned) => own.load(), (own: Owned) => own.load({ version: own.head }), () => agent.load()]) {
+  for (const load of [(own: Owned) => own.load(), () => agent.load()]) {
     await saveElsewhere(agent.name);
     await agent.claim(async (own) => own.save(await load(own)), long);
     await agent.claim((own) => own.save(2), long);
@@ -63,22 +77,6 @@ function prepare(state: Wallet, request: TxnRequest): void {
 }
 const run = (name: string, step: Step<Wallet>) => hawser.run(name, step, { start: { credits: 100, seen: 0 }, prepare, ...long });
 
-for (const [name, readsFirst, field, expected] of [
-  ["overwrites", true, "credits", [changedAgain]],
-  ["changes-another-field", true, "seen", []],
-  ["reads-after-its-wait", false, "credits", []],
-] as const) {
-  test(`a step that ${name}`, async () => {
-    await run(name, async (turn) => {
-      const kept = readsFirst ? turn.state.credits : undefined;
-      await turn.wait(() => hawser.transact({ [name]: 30 }, long));
-      turn.state[field] = (kept ?? turn.state.credits) + 1;
-      return done;
-    });
-    assert.deepEqual(logged(), expected);
-  });
-}
-
 test("a failing prepare is logged by default", async () => {
   await run("failing", async (turn) => {
     await assert.rejects(turn.transact({ failing: null }, long), { code: "txn_aborted" });
@@ -97,6 +95,8 @@ test("changed fields", () => {
     [[[1], [1, 2]], [1, 3], "/1"],
     [[{ a: 1 }, {}], { a: 1 }, "/a"],
     [[{}, { a: { b: 1 } }], {}, "/a/b"],
+    [[{ a: null }, { a: [] }], { a: null }, "/a"],
+    [[{ a: null }, { a: [] }], { a: [1] }],
     [[{ a: 1 }, { a: 2 }, { a: [3] }], { a: [3, 4] }],
   ];
   for (const [states, now, path] of cases) {

@@ -125,21 +125,25 @@ test("an answer to nobody leaves the others", { timeout: 60_000 }, async () => {
   assert.equal((await answer).json(), "from somebody");
 });
 
-test("equal questions in flight cause one warning", async () => {
-  await hawser.agent("equal/manager").save({});
-  const logged: string[] = [];
-  const warnings = () => logged.filter((line) => line.includes("one answer counts for both")).length;
+test("equal questions in flight get one answer each, also after a timeout and in a repeat", async () => {
+  await hawser.agent("equal/manager").save({ answered: 0 });
+  const seen: unknown[] = [];
+  let manager: Promise<unknown> | undefined;
   const step = async (turn: Turn<object>) => {
-    const ask = (...texts: string[]) => Promise.all(texts.map((text) => turn.ask("equal/manager", text, { timeout: 0 })));
-    await ask("a", "b");
-    await ask("a", "b");
-    assert.equal(warnings(), 0);
-    await ask("a", "a", "a");
+    const ask = (options: { timeout?: number }) => Promise.all([0, 1].map(() => turn.ask("equal/manager", "refund?", options)));
+    if (!manager) {
+      for (let i = 0; i < 2; i++) await ask({ timeout: 0 });
+      assert.equal(await waiting("equal/manager"), 2);
+      manager = answerer("equal/manager");
+    }
+    seen.push((await ask({})).map((answer) => answer?.json<string>()));
+    if (seen.length === 1) throw new Error("HTTP 503");
     return done;
   };
-  await hawser.run("equal", step, { start: {}, log: (line) => logged.push(line) });
-  assert.equal(warnings(), 1);
-  assert.equal(await waiting("equal/manager"), 2);
+  await hawser.run("equal", step, { start: {} });
+  await manager;
+  assert.deepEqual(seen[1], seen[0]);
+  assert.deepEqual((seen[0] as string[]).toSorted(), ["1: refund?", "2: refund?"]);
 });
 
 test("a load after a rollback to a cut finds the returned messages", async () => {

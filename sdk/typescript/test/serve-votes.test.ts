@@ -221,7 +221,7 @@ test("a served agent votes between two steps", async (t) => {
     const text = String((await turn.receive())?.json());
     turn.state.push(text);
     if (call) return;
-    call = transact([agent]);
+    call = hawser.transact({ [agent.name]: "paid" }, { id: "between", timeout: long }); // the save would wait for a call without an id
     await until(async () => ((await agent.db.call("GET", "votes/between/a")).json() as { turn?: object }).turn);
   });
   await until(async () => (await stateOf(agent)).length === 3);

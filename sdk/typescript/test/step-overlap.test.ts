@@ -6,14 +6,13 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { partsOf, patch } from "../src/agents/parts.js";
 import { done, type Step, type TxnRequest } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { until } from "./relay.js";
 
 type Job = { id: string; amount: number; done: boolean; tags: { done?: boolean } };
 type Desk = { credits: number; invoices: Record<string, Job>; jobs: Job[]; current: Job };
-type Result = { marked: string[]; warning?: string; field?: string; commit?: number };
+type Result = { marked: string[]; conflict?: string };
 type Table = { start: Desk; cases: { name: string; holds: string; commits: string[]; want: Result }[] };
 
 const tableFile = new URL("../../../../client/agent/testdata/held_references.json", import.meta.url);
@@ -64,10 +63,10 @@ function hold(desk: Desk, part: string): () => unknown {
   return marks[part] ?? assert.fail("unknown part");
 }
 
-async function run(name: string, step: Step<Desk>): Promise<{ desk: Desk; warnings: string[] }> {
+async function run(name: string, step: Step<Desk>): Promise<{ desk: Desk; warnings: string[]; lines: string[] }> {
   const lines: string[] = [];
   const desk = await hawser.run(name, step, { start, prepare, ttl: 30_000, log: (line) => lines.push(line) });
-  return { desk, warnings: lines.filter((line) => line.includes("(transaction ")) };
+  return { desk, lines, warnings: lines.filter((line) => line.includes("did not reach")) };
 }
 
 async function ownerOf(prefix: string): Promise<{ steps?: number; warnings?: string[]; problem?: string }> {
@@ -78,30 +77,24 @@ async function ownerOf(prefix: string): Promise<{ steps?: number; warnings?: str
 for (const [number, { name, holds, commits, want }] of cases.entries()) {
   test(`a step holds ${name}`, async () => {
     const agent = `desk${number}`;
-    const { desk, warnings } = await run(agent, async (turn) => {
+    let attempts = 0;
+    const { desk, lines } = await run(agent, async (turn) => {
+      if (++attempts > 1) return done;
       const mark = hold(turn.state, holds);
       await turn.wait(async () => {
         for (const [i, change] of commits.entries())
           await hawser.transact({ [agent]: change }, { id: `${agent}-${i + 1}`, timeout });
       });
-      assert.ok(turn.state); // without this access, run would repeat a step that overwrites a number
       mark();
       return done;
     });
     const jobs = [...Object.values(desk.invoices), ...desk.jobs, desk.current];
     const marked = jobs.filter((job) => job.done || job.tags.done).map((job) => job.id);
     assert.deepEqual(marked, want.marked);
-    const warning = `${want.warning}.*transaction ${agent}-${want.commit}, field "${want.field}"`;
-    assert.match(warnings.join(), want.warning ? new RegExp(warning) : /^$/);
+    assert.equal(attempts, want.conflict ? 2 : 1);
+    assert.match(lines.join(), want.conflict ? new RegExp(`repeating the step: .*"${want.conflict}"`) : /^$/);
   });
 }
-
-test("a patch changes one place of a shared part", () => {
-  const job = { id: "a" };
-  const old = { jobs: [job], current: job };
-  const next = { jobs: [{ id: "a" }], current: { id: "b" } };
-  assert.deepEqual(patch(old, next, partsOf(old)), next);
-});
 
 for (const [script, warns] of Object.entries({
   "pay-fail-done": true,
@@ -129,14 +122,16 @@ for (const [script, warns] of Object.entries({
 }
 
 test("health shows a warning, and a node that rejects warnings still renews", async () => {
+  let attempts = 0;
   await run("warned", async (turn) => {
-    const mark = hold(turn.state, "rent");
-    await turn.transact({ warned: "remove rent" }, { timeout });
-    mark();
-    await turn.save();
+    if (++attempts === 1) {
+      await turn.transact({ warned: "pay" }, { id: "skipped-order", timeout });
+      throw new Error("HTTP 503");
+    }
+    if (attempts === 2) return undefined;
     await until(async () => (await ownerOf("warned")).warnings);
     const { warnings, problem } = await ownerOf("warned");
-    assert.match(String(warnings), /invoices\/rent/);
+    assert.match(String(warnings), /skipped-order/);
     assert.equal(problem, undefined);
 
     const { report } = turn.agent.hold;

@@ -88,7 +88,7 @@ test("a vote saves nothing of the step that waits", async () => {
   const seen: unknown[] = [];
   const outside = async () => {
     await assert.rejects(hawser.transact({ boss: -60 }, long), { reason: "no funds" }); // the step has spent the funds
-    await hawser.transact({ boss: -10 }, long);
+    await hawser.transact({ boss: -10 }, { ...long, id: `boss-${seen.length}` });
     seen.push(await hawser.agent("boss").load());
     return "answer";
   };
@@ -152,7 +152,7 @@ test("a question is not asked again after a transaction", async () => {
   await hawser.agent("expert").save({});
   const step = async (turn: Turn<Wallet>) => {
     await turn.ask("expert", "Why?", { timeout: 0 });
-    await turn.transact({ asker: 1 }, long);
+    await turn.transact({ asker: 1 }, { ...long, id: `asker-${turn.state.credits}` });
     throw new Error(`ends with ${turn.state.credits}`);
   };
   for (const credits of [101, 102, 103])

@@ -9,6 +9,7 @@ import { tagHeaders } from "../base/tags.js";
 import { labelHeader, type Version } from "../base/version.js";
 import type { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
+import { keepCommits } from "../store/batch.js";
 import { Remembered, savable, segmentOf, textOfId } from "./shared.js";
 
 const contentType = "application/jsonl";
@@ -88,6 +89,7 @@ export class Lines extends Remembered {
       ...(this.labelsEmptyVersion && labelHeader(labels)),
       ...tagHeaders({ tags }),
       ...agent.fence(),
+      ...keepCommits(agent),
     };
     const answer = await agent.db.call("PUT", `state/${agent.name}`, { headers, body: new Uint8Array() });
     agent.setBase((answer.json() as Version).version, answer.headers.get("Hawser-Seen"));

@@ -12,6 +12,16 @@ export function setLabels<S>(turn: ServeTurn<S>, labels: Record<string, string>)
   turn.labels = labels;
 }
 
+/** Saves in the middle of a step without recording progress. A repeat of the step still gets the step's commits. */
+export async function saveWithoutProgress<S>(turn: ServeTurn<S>): Promise<void> {
+  turn.savesProgress = false;
+  try {
+    await turn.save();
+  } finally {
+    turn.savesProgress = true;
+  }
+}
+
 /** Makes readers discard the chunks that a step has streamed since its last save. The step continues. */
 export function discardChunks<S>(turn: ServeTurn<S>): Promise<void> {
   return turn.output.discard();

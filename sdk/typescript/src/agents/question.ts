@@ -4,37 +4,32 @@
 // Questions between agents. Each question is sent once, even if another process repeats the step
 // that asks.
 
-import { hex, join, sha256 } from "../base/bytes.js";
+import { base64, hex, join, sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { isFinished, labelHeader } from "../base/version.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
-import { warnOnce } from "../store/hazards.js";
 import { answers, type Message } from "../store/message.js";
+import { Occurrences } from "./occurrences.js";
 
 export const answerTo = "hawser.answer-to"; // the label of a question: the agent that waits for the answer
 
 const pollInterval = 5000; // ms between checks that the recipient can still answer
 export const maxConsumed = 100; // max messages that one save can consume
 
-const sharedAnswer =
-  "a question equals one that is in flight to the same agent, so one answer counts for both; " +
-  "put an id into each question, such as that of the effect to approve";
-
-/** A question, with its digest `what` and the number of equal questions that were answered before it. */
+/** A question, with the sender session that identifies it. */
 interface Question {
   to: string;
   data: Encoded["data"];
-  what: string;
-  count: number;
+  session: string;
 }
 
 /**
  * The questions that an agent asks between two saves.
  *
  * A question's id is derived from the agent version at which the step began, the question, and the
- * number of identical questions answered since that version. If a process dies, the process that
- * repeats the step therefore derives the same id. The SDKs of all languages use the same message
+ * lowest number that no identical question holds, in flight or answered. If a process dies, the process
+ * that repeats the step therefore derives the same id. The SDKs of all languages use the same message
  * labels, but derive different ids.
  */
 export class Questions {
@@ -42,18 +37,14 @@ export class Questions {
   beginWait = (): (() => void) => () => {};
   readonly #own: Owned;
   readonly #ensureVersion: () => Promise<void>;
-  readonly #warn: ((message: string) => void) | undefined;
-  /** The calls that wait for an answer. */
-  readonly #inFlight = new Set<Question>();
-  readonly #answered = new Map<string, number>();
+  #occurrences = new Occurrences();
   readonly #sessions = new Set<string>();
   readonly #seen = new Set<number>();
 
   /** `ensureVersion` saves the agent's first version, if it has none. */
-  constructor(own: Owned, ensureVersion: () => Promise<void> = async () => {}, warn?: (message: string) => void) {
+  constructor(own: Owned, ensureVersion: () => Promise<void> = async () => {}) {
     this.#own = own;
     this.#ensureVersion = ensureVersion;
-    this.#warn = warn;
   }
 
   /** Returns the answer, or undefined after the timeout. */
@@ -63,24 +54,22 @@ export class Questions {
     if (to === own.name) throw invalid("an agent cannot ask itself: it would wait forever");
     const { data } = encode(question);
     await this.#ensureVersion();
-    const what = await digest(`${own.name}\n${to}\n`, data);
-    const count = this.#answered.get(what) ?? 0;
-    // Separate ids for equal questions would not help: a repeated step could swap the answers.
-    const isShared = [...this.#inFlight].some((other) => other.what === what && other.count === count);
-    if (isShared) warnOnce(own, sharedAnswer, this.#warn);
-    const call = { to, data, what, count };
-    this.#inFlight.add(call);
+    const { lastSave } = own;
+    const [occurrence, free] = this.#occurrences.take(`${to}\n${base64(data)}`); // before the digest, to keep the order of calls
+    let answer: Message | undefined;
     try {
-      return await this.#getAnswer(call, options);
+      const what = await digest(`${own.name}\n${to}\n`, data);
+      const session = (await digest(`${what} ${lastSave} ${occurrence}`)).slice(0, 32);
+      answer = await this.#getAnswer({ to, data, session }, options);
+      return answer;
     } finally {
-      this.#inFlight.delete(call);
+      if (!answer) free(); // the next equal call resumes the wait
     }
   }
 
   /** Returns the answer in the inbox, or sends the question and waits for the answer. */
-  async #getAnswer({ to, data, what, count }: Question, options: ReceiveOptions): Promise<Message | undefined> {
+  async #getAnswer({ to, data, session }: Question, options: ReceiveOptions): Promise<Message | undefined> {
     const own = this.#own;
-    const session = (await digest(`${what} ${own.lastSave} ${count}`)).slice(0, 32);
     const end = performance.now() + (options.timeout ?? Number.POSITIVE_INFINITY);
     let after = 0;
     const find = async (ms: number): Promise<Message | undefined> => {
@@ -90,9 +79,7 @@ export class Questions {
         for (const message of found) {
           after = message.number;
           if (answers in message.labels) this.#seen.add(after);
-          if (message.labels[answers] !== `${session}-1`) continue;
-          this.#answered.set(what, count + 1);
-          return message;
+          if (message.labels[answers] === `${session}-1`) return message;
         }
       }
     };
@@ -176,7 +163,7 @@ export class Questions {
 
   /** Forgets the questions asked so far, and ends their sender sessions. Call it after a save. */
   async close(): Promise<void> {
-    this.#answered.clear();
+    this.#occurrences = new Occurrences();
     this.#seen.clear();
     const sessions = [...this.#sessions];
     this.#sessions.clear();

@@ -8,11 +8,11 @@ import { scrub } from "../base/scrub.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
 import { finished, isFinished, type Version } from "../base/version.js";
 import type { IfChanged } from "../codec/recorded.js";
-import { decode, type Encoded, encode } from "../codec/state.js";
+import { decode, type Encoded, encode, isSame } from "../codec/state.js";
 import { UnknownFields } from "../codec/unknown.js";
 import type { Hold } from "../leases/lease.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
-import type { Agent, Owned, ReceiveOptions } from "../store/agent.js";
+import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
 import type { Saving, Sending } from "../store/batch.js";
 import type { AnyEffectOptions, EffectOptions, ParsedEffectOptions } from "../store/effect.js";
 import { answers, type Message } from "../store/message.js";
@@ -22,10 +22,15 @@ import { Gate } from "../tasks/gate.js";
 import { follow, sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
+import { ChangedFields } from "./changed-fields.js";
+import { Conflicts } from "./conflicts.js";
+import { comparable } from "./overlap.js";
+import { type Origins, placesOf, trace, unchangedMembers } from "./parts.js";
 import { answerTo, Questions } from "./question.js";
+import { outsideSteps, StepAttempt } from "./step-attempt.js";
 import { StepCommits } from "./step-commits.js";
 import { StepWarnings } from "./step-warnings.js";
-import { type TransactOnceOptions, type TransactOptions, type TransactResult, transact } from "./transact.js";
+import { type NewVersions, type TransactOnceOptions, type TransactOptions, type TransactResult, transact } from "./transact.js";
 import { overtaken, type TxnRequest, Voter } from "./votes.js";
 
 export { isTransient };
@@ -128,8 +133,8 @@ export interface RunOptions<S> extends HealthOptions {
   waitForResolution?: boolean;
   /**
    * Called with a message when `run` waits or retries. Without it, only takeovers, waits for a
-   * resolution, retries of the output stream, errors of `prepare` and steps that conflict with
-   * a transaction are logged, with `console.warn`.
+   * resolution, retries of the output stream, errors of `prepare` and commits that a repeated
+   * step has skipped are logged, with `console.warn`.
    */
   log?: (message: string) => void;
   /** Stops the run after the current step, and interrupts a wait for a message. */
@@ -181,8 +186,14 @@ export class Turn<S> {
   readonly output: TurnStream;
   /** @internal The questions that the step has asked since its last save. */
   readonly questions: Questions;
+  /** @internal The transactions of this attempt of the step. */
+  readonly attempt: StepAttempt;
   /** @internal The labels that an adapter adds to the saves of the step. */
   labels: Record<string, string> = {};
+  /** @internal Whether the step's saves record its progress. An adapter clears it for a save that only counts attempts. */
+  savesProgress = true;
+  /** Whether the step has done nothing yet that a runner can observe, except waiting for its first message. */
+  #isOpening = true;
   #announced = 0;
   #state: S;
   readonly #save: (turn: Turn<S>) => Promise<void>;
@@ -196,7 +207,8 @@ export class Turn<S> {
     save: (turn: Turn<S>) => Promise<void>,
     limit: number | undefined,
     warn: (message: string) => void,
-    found?: () => Promise<void>,
+    commits: StepCommits,
+    ensureVersion: () => Promise<void> = async () => {},
   ) {
     this.agent = own;
     this.#state = state;
@@ -204,7 +216,8 @@ export class Turn<S> {
     this.#save = save;
     this.#limit = limit;
     this.output = new TurnStream(own, warn);
-    this.questions = new Questions(own, found, warn);
+    this.questions = new Questions(own, ensureVersion);
+    this.attempt = new StepAttempt(this, commits, ensureVersion);
     this.progress();
   }
 
@@ -266,6 +279,7 @@ export class Turn<S> {
   /** Makes a call whose result is plain data. */
   effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
   async effect(id: string, call: (key: string) => unknown, options?: AnyEffectOptions): Promise<unknown> {
+    this.checkConflict();
     this.#renew();
     try {
       return await this.agent.effect(id, call, options);
@@ -291,8 +305,10 @@ export class Turn<S> {
   /** Waits for the next message, and returns `undefined` after `timeout`. */
   receive(options: ReceiveOptions): Promise<Message | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<Message | undefined> {
-    const message = await this.#allowTransactions(() => this.#wait("a message", () => this.agent.receive(options)));
-    if (message) this.consumed.push(message);
+    const message = await this.#allowTransactions(() => this.#wait("a message", () => this.agent.receive(options)), true);
+    if (!message) return undefined;
+    this.#isOpening = false;
+    this.consumed.push(message);
     return message;
   }
 
@@ -306,6 +322,7 @@ export class Turn<S> {
   /** Asks another agent, and returns `undefined` after `timeout`. */
   ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined>;
   async ask(agent: string, question: unknown, options: ReceiveOptions = {}): Promise<Message | undefined> {
+    this.checkConflict();
     this.voter?.warnIfClosed();
     return this.#wait("an answer", () => this.questions.ask(agent, question, options));
   }
@@ -321,7 +338,11 @@ export class Turn<S> {
 
   /**
    * Lets transactions change the state during a long call, and returns the call's result. Nothing of the step is
-   * saved. The call must not use the state; read `turn.state` again afterwards.
+   * saved. The call must not use the state. A reference to a part of the state follows that part.
+   *
+   * The first committer wins: if the step later changes a field that a commit has changed meanwhile, or writes to a
+   * part that a commit has removed, nothing is saved, and the step is repeated. Commits before the step's first access
+   * to the state are no conflict.
    */
   wait<T>(call: () => Promise<T> | T): Promise<T>;
   /** Waits until a transaction has changed the state. */
@@ -331,40 +352,51 @@ export class Turn<S> {
     if (call) return this.#allowTransactions(call);
     if (this.isServed) throw invalid("a step of serve() cannot wait for a transaction: pass a function to wait()");
     if (!voter) throw invalid("no transaction can change this agent: pass prepare to run(), or pass a function to wait()");
-    return this.#allowTransactions(() => this.#wait("a transaction", () => voter.change()), false);
+    return this.#allowTransactions(() => this.#wait("a transaction", () => voter.change()));
   }
 
   /**
    * Starts a transaction in which this agent may take part: see `Hawser.transact`. A committed
-   * transaction is not undone if the step fails, and the repeated step starts from its result. "Pay from a
-   * step" in the manual shows how to pay exactly once.
+   * transaction is not undone if the step fails, and the repeated step starts from its result.
    */
   transact<Id extends string | undefined>(
     payloads: Record<string, unknown>,
     options: TransactOnceOptions<Id>,
   ): Promise<TransactResult<Id>>;
-  /** Starts a transaction without an id, which commits again if the step is repeated. */
-  transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
+  /**
+   * Starts a transaction that commits once, however often the step is repeated. A repeat that passes the same payloads
+   * gets the first commit, marked as `repeated`. Equal calls within one step commit one transaction each. If the
+   * payload or the decision to pay can differ in a repeat, see "Pay from a step" in the manual.
+   */
+  transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<NewVersions>;
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<unknown> {
     const decision = () => {
-      this.voter?.expectRequest();
-      const call = transact(this.agent.db, payloads, options ?? {}, this.signal);
+      const call = transact(this.agent.db, payloads, options ?? {}, this.attempt, this.signal);
       // After the loss of its claim, this process can vote only once the step has ended.
       return this.voter ? unlessAborted(call, this.signal) : call;
     };
     const isParticipant = Object.hasOwn(payloads ?? {}, this.agent.name);
     if (this.voter && this.isServed && isParticipant) encode(this.checkedState); // throws if the agent could not vote
-    return this.#allowTransactions(() => this.#wait("a transaction", decision), false);
+    return this.attempt.afterSaves(() => this.#allowTransactions(() => this.#wait("a transaction", decision)));
   }
 
   /**
-   * Lets transactions change the agent's state while `work` runs. `isOperand` is true if the step
-   * may combine the result of `work` with state that it read before, as in `turn.state.n += await
-   * turn.wait(f)`.
+   * @internal Throws if the attempt has a conflict, so that it does nothing more outside. Call it before anything that
+   *   ends the step's opening. It never throws inside an effect, whose outcome would become unknown.
    */
-  async #allowTransactions<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
+  checkConflict(): void {
+    this.#isOpening = false;
+    const conflict = this.voter?.findOverwrite(this.#state);
+    if (!conflict || this.output.effect()) return;
+    // A step that skips the payments which its state records makes all the others now, so that its next repeat finishes.
+    if (!this.attempt.isDiverging(conflict)) throw conflict;
+  }
+
+  /** Lets transactions change the agent's state while `work` runs. */
+  async #allowTransactions<T>(work: () => Promise<T> | T, isReceive = false): Promise<T> {
+    if (!isReceive || !this.#isOpening) this.checkConflict();
     try {
-      this.voter?.open(this.checkedState, isOperand);
+      this.voter?.open(this.checkedState, this.#isOpening);
     } catch (error) {
       // Before 0.8.0, `serve` ignored `prepare`, so a step could wait with a state that is not JSON.
       // Such a wait allows no transaction.
@@ -375,6 +407,17 @@ export class Turn<S> {
     } finally {
       await this.resume();
     }
+  }
+
+  /**
+   * @internal Prepares a save. It waits for the step's transactions in flight, whose commits the save makes the node
+   *   forget, and ends any wait that the step has left pending. It throws if the attempt has a conflict.
+   */
+  async settle(): Promise<void> {
+    const pending = this.attempt.commits.pending();
+    if (pending) await this.#allowTransactions(() => this.#wait("a transaction", () => pending));
+    await this.resume();
+    this.voter?.checkSave(this.#state);
   }
 
   /**
@@ -426,8 +469,14 @@ export class Turn<S> {
    * later, its retry starts from this state.
    */
   async save(): Promise<void> {
-    if (this.voter) await this.resume();
-    await this.#wait("", () => this.#save(this));
+    if (this.attempt.status === "failed")
+      throw invalid(`a failed step of agent ${this.agent.name} cannot save; nothing was saved`);
+    this.#isOpening = false;
+    const save = async () => {
+      if (this.voter || this.attempt.commits.pending()) await this.settle();
+      await this.#wait("", () => this.#save(this));
+    };
+    await this.attempt.during(save());
   }
 
   /**
@@ -465,7 +514,8 @@ export class Runner<S> {
   #lastFailure = "";
   protected voter: Voter | undefined;
   readonly #warnings = new StepWarnings((message) => this.warn(message));
-  #commits = new StepCommits(this.#warnings);
+  protected commits = new StepCommits(this.#warnings);
+  protected readonly conflicts = new Conflicts();
   #lastOwned: Owned | undefined;
   /** The AbortError of the last failed step. */
   #aborted: unknown;
@@ -518,7 +568,8 @@ export class Runner<S> {
       };
       try {
         const work = (own: Owned) => this.pinning(own, () => this.#work(own, before));
-        return await this.#agent.claim(work, { ...this.options, ...(signal && { signal }), onHold }).finally(endStart);
+        const agent = new Agent(this.#agent.db, this.#agent.name); // the claim of a new handle starts at the newest version
+        return await agent.claim(work, { ...this.options, ...(signal && { signal }), onHold }).finally(endStart);
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
@@ -574,7 +625,7 @@ export class Runner<S> {
     if (this.options.signal) own.stop = AbortSignal.any([own.signal, this.options.signal]);
     logLoss(own, this.warn);
     await logTakeover(own, this.warn);
-    if (this.#lastOwned?.head !== own.head) this.#commits = new StepCommits(this.#warnings); // another owner may have completed the step
+    if (this.#lastOwned?.head !== own.head) this.commits = new StepCommits(this.#warnings); // another owner may have completed the step
     this.#lastOwned = own;
     const newest = own.hold.version;
     this.#unknown = undefined;
@@ -587,41 +638,61 @@ export class Runner<S> {
     for (;;) {
       await this.betweenSteps(own, async () => {});
       this.options.signal?.throwIfAborted();
-      let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many questions the step asks
+      let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many calls need it
       const found = () => (firstSave ??= this.#ensureVersion(own));
       const save = (turn: Turn<S>) => this.save(own, turn);
-      const turn = new Turn(own, this.stateForStep(own), save, this.options.stepLimit, this.warn, found);
-      turn.voter = this.voter;
+      const turn = new Turn(own, this.stateForStep(own), save, this.options.stepLimit, this.warn, this.commits, found);
       let isLast: boolean;
       try {
-        isLast =
-          (await detector.stepping(this.#lastFailure !== "", () => this.#commits.attempt(() => this.#step(turn)))) === done;
-        await turn.resume(); // the step may have left a wait pending
+        isLast = await this.attempt(turn, this.#lastFailure !== "", () => this.#step(turn));
         own.hold.progress(); // stepLimit does not apply to the wait for the cluster
         await turn.output.close();
       } catch (error) {
-        turn.voter = undefined;
+        turn.attempt.status = "failed";
         this.#check(own); // throw if the claim was lost, which may be what caused the error
         if (hasCode(error, "fenced", "wrong_generation") && !(await isConfirmed(own))) throw new OwnershipMoved(error.detail);
         turn.hasFailed = true;
         own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
         await turn.output.reset();
+        const conflict = this.voter?.conflict;
+        if (conflict) {
+          if (this.conflicts.record(conflict, turn.attempt)) this.#log(`repeating the step: ${conflict.message}`);
+          else await this.betweenSteps(own, () => this.backOff(conflict, own));
+          continue;
+        }
         const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
         if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) {
-          if (!this.options.signal?.aborted) this.#commits.warnOfSkipped();
+          if (!this.options.signal?.aborted) this.commits.warnOfSkipped();
           throw error;
         }
         await this.betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
         continue;
       } finally {
-        turn.voter = undefined;
         own.hold.progress();
         own.rewindInbox(); // redeliver the messages that no save has consumed
       }
-      this.#commits.warnOfSkipped();
+      this.commits.warnOfSkipped();
       await this.save(own, turn, isLast ? { [finished]: "true" } : {});
       detector.saved();
       if (isLast) return this.state();
+    }
+  }
+
+  /** Runs one attempt of a step up to its save, and reports whether the step has finished the agent. */
+  protected async attempt(turn: Turn<S>, isRetry: boolean, step: () => ReturnType<Step<S>>): Promise<boolean> {
+    turn.voter = this.voter;
+    if (this.conflicts.hasOccurred) this.voter?.withhold();
+    try {
+      const result = await this.monitor.detector.stepping(isRetry, () => turn.attempt.run(step));
+      await turn.settle();
+      this.conflicts.clear();
+      return result === done;
+    } catch (error) {
+      turn.attempt.status = "failed";
+      throw error;
+    } finally {
+      turn.voter = undefined;
+      this.voter?.endAttempt();
     }
   }
 
@@ -630,17 +701,21 @@ export class Runner<S> {
     const { schema } = this.options;
     if (!prepare) return undefined;
     await this.#ensureVersion(own);
-    const change = async (before: Encoded, request: TxnRequest) => {
+    const change = async (before: Encoded, request: TxnRequest, isTraced: boolean): Promise<[Encoded, Origins]> => {
       const [state, unknown] = [this.#decode(before), this.#unknown && this.#newUnknown()];
       unknown?.find(before, state);
-      const result = await unlessAborted(Promise.resolve(prepare(state, request)), AbortSignal.timeout(prepareTimeout));
+      const places = isTraced && this.#isInPlace(state, before, unknown) ? placesOf(state) : undefined;
+      const prepared = Promise.resolve(outsideSteps(() => prepare(state, request)));
+      const result = await unlessAborted(prepared, AbortSignal.timeout(prepareTimeout));
       if (result !== undefined && state !== null && typeof result !== typeof state) {
         throw new TypeError(`prepare must return the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
       }
       const next = result === undefined ? state : result;
       const encoded = unknown?.add(encode(next), next) ?? encode(next);
-      await this.#verify(this.#decode(encoded));
-      return encoded;
+      const restored = this.#decode(encoded);
+      const origins = places && this.#isInPlace(restored, encode(next)) ? trace(places, next) : new Map();
+      await this.#verify(restored);
+      return [encoded, isTraced && origins.size === 0 ? unchangedMembers(comparable(before), comparable(encoded)) : origins];
     };
     return new Voter(own, this.saved, {
       change,
@@ -648,9 +723,16 @@ export class Runner<S> {
       unknown: this.#unknown,
       log: (text) => this.#log(text),
       warn: this.warn,
-      warnings: this.#warnings,
       schema,
     });
+  }
+
+  /** Reports whether decoding has left every part of a state at its path. The option `parse` may sort a list. */
+  #isInPlace(decoded: S, stored: Encoded, unknown?: UnknownFields): boolean {
+    if (!this.options.parse) return true;
+    const changed = new ChangedFields();
+    changed.add(comparable(stored), comparable(unknown?.add(encode(decoded), decoded) ?? encode(decoded)));
+    return changed.isEmpty;
   }
 
   /** Runs a pause between steps, during which transactions may change the saved state. */
@@ -747,7 +829,8 @@ export class Runner<S> {
     // Decode a fresh state in two cases: the option `parse` expects objects that it has not seen
     // before, and a failed step may have left work running that still changes the objects of the
     // previous state.
-    const state = this.options.parse || this.#lastFailure ? this.state() : (own.cache.decode(this.saved) as S);
+    const hasFailed = this.#lastFailure !== "" || this.conflicts.hasOccurred;
+    const state = this.options.parse || hasFailed ? this.state() : (own.cache.decode(this.saved) as S);
     this.#unknown?.find(this.saved, state);
     return state;
   }
@@ -780,16 +863,25 @@ export class Runner<S> {
 
   /** Saves the step's state and messages. If the save fails, `turn` keeps the messages for the next save. */
   protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
-    const known = own.cache.encode(turn.state);
-    const state = this.#unknown?.add(known, turn.state) ?? known;
+    const known = own.cache.encode(turn.checkedState);
+    const state = this.#unknown?.add(known, turn.checkedState) ?? known;
+    const before = this.voter?.saved ?? this.saved;
+    // The repeat after a conflict may pass a save that it has made before. That save must not forget the commits ahead.
+    const isReplayed =
+      this.conflicts.hasOccurred && this.commits.hasSkipped && turn.consumed.length === 0 && isSame(state, before);
+    const endsStep = turn.savesProgress && !isReplayed;
     await turn.carry((messages) =>
       turn.output.commit((streamed) =>
-        this.write(own, { ...state, ...messages, labels: { ...turn.labels, ...labels, ...streamed } }),
+        this.write(own, { ...state, ...messages, endsStep, labels: { ...turn.labels, ...labels, ...streamed } }),
       ),
     );
     this.saved = state;
-    this.#commits.saved();
-    this.voter?.recordSave(turn.checkedState, state);
+    this.conflicts.saved(before, state);
+    if (endsStep) {
+      turn.attempt.saved();
+      this.commits.saved(this.conflicts.hasOccurred);
+    }
+    if (this.voter) this.voter.saved = state;
     this.#pause = minBackoff;
     this.#steps++;
     this.#lastFailure = "";

@@ -19,6 +19,7 @@ import { follow, unlessAborted } from "../tasks/waits.js";
 import { claimDue, type DueOptions, type Grant, type Slot } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
 import { FullInboxes, InboxStillFull } from "./full-inbox.js";
+import { StepConflict } from "./overlap.js";
 import { maxConsumed } from "./question.js";
 import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
 import { failureText, VoteNo } from "./votes.js";
@@ -219,9 +220,13 @@ class DueRunner<S> extends Runner<S> {
   readonly #grant: Grant;
   readonly #step: ServeStep<S>;
   readonly #kept: Record<string, string>;
-  #wake: number | null;
-  #isUnfinished: boolean;
-  #retries: number;
+  /** The labels of the newest save. The following fields have their values from before the running step. */
+  #savedLabels: Record<string, string>;
+  #wake: number | null = null;
+  #isUnfinished = false;
+  /** Whether a message has caused the unfinished step. */
+  #isMessageUnfinished = false;
+  #retries = 0;
   readonly #slot: Slot;
   readonly #inboxes: FullInboxes;
   /** The last wake time that a step has handled under this claim. */
@@ -236,14 +241,21 @@ class DueRunner<S> extends Runner<S> {
     this.#grant = grant;
     this.#step = step;
     this.#kept = pick(labels, keptLabels);
-    this.#wake = numberOf(labels[unfinishedLabel] ?? labels[wakeLabel]);
-    this.#isUnfinished = unfinishedLabel in labels;
-    this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
+    this.#savedLabels = labels;
+    this.#readLabels();
     this.#slot = slot;
     this.#inboxes = inboxes;
     // Such a grant shows that the inbox was empty after the wake time.
     const isEmpty = grant.reason === "wake" && !(grant.failures || grant.hasMoreMessages || this.#isUnfinished);
     this.#readUntil = (isEmpty ? this.#wake : null) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  #readLabels(): void {
+    const labels = this.#savedLabels;
+    this.#wake = numberOf(labels[unfinishedLabel] ?? labels[wakeLabel]);
+    this.#isUnfinished = unfinishedLabel in labels;
+    this.#isMessageUnfinished = this.#isUnfinished && unfinishedMessageLabel in labels;
+    this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
   }
 
   /**
@@ -272,7 +284,9 @@ class DueRunner<S> extends Runner<S> {
         return error.delay;
       }
       const delay = Math.max(retryDelay(failures + this.#retries), retryAfterMs(error));
-      const text = error instanceof Error && !isTransient(error) ? (error.stack ?? error) : error;
+      const isConflict = error instanceof StepConflict;
+      if (isConflict) this.#grant.isBlameless = true;
+      const text = error instanceof Error && !isTransient(error) && !isConflict ? (error.stack ?? error) : error;
       this.warn(`will retry in ${(delay / 1000).toFixed(1)} s: ${scrub(String(text))}`);
       if (reason === "vote") this.#grant.voteFailure = failureText(error);
       return delay;
@@ -299,6 +313,7 @@ class DueRunner<S> extends Runner<S> {
 
   protected override async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
     await super.save(own, turn, labels);
+    this.#savedLabels = labels;
     this.#keepInVotes(labels);
   }
 
@@ -320,12 +335,12 @@ class DueRunner<S> extends Runner<S> {
     this.#keepInVotes(version.labels);
     this.voter?.start({ isServed: true });
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
-    for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end;) {
+    for (const end = clock() + timeSlice; this.conflicts.hasOccurred || (!this.options.signal?.aborted && clock() < end);) {
       const woke = await this.#isWakeNext();
       const first = this.#firstMessage()?.number ?? 0;
       if (!(woke || first || this.#isUnfinished)) return this.#dropAnswers();
       if ((await this.#takeTurn(woke, woke || this.#isUnfinished ? 0 : first)) === done) break;
-      if (this.#retries === 0) continue;
+      if (this.#retries === 0 || this.conflicts.hasOccurred) continue;
       this.warn(`the step did not receive message ${first}, and will run again later`);
       return Math.min(retryDelay(this.#retries - 1), (this.#wake ?? Number.POSITIVE_INFINITY) - clock());
     }
@@ -340,7 +355,7 @@ class DueRunner<S> extends Runner<S> {
   async #isWakeNext(): Promise<boolean> {
     const wake = this.#wake;
     let first = this.#firstMessage();
-    if (wake === null || (this.#isUnfinished && unfinishedMessageLabel in this.#grant.version.labels)) return false;
+    if (wake === null || this.#isMessageUnfinished) return false;
     if (wake > this.#grant.clock() && (!first || precedes(first, wake))) return false;
     if (this.#retries > 0) return true; // the step for the wake time is unfinished, or the last step has left its message unread
     if (!first && wake > this.#readUntil && this.#kept[listenLabel] !== "false") {
@@ -353,12 +368,13 @@ class DueRunner<S> extends Runner<S> {
 
   /**
    * Runs and saves a step. `cause` is the number of the message that was the step's only cause, or
-   * 0.
+   * 0. After a conflict, it returns without a save if the step is to be repeated at once.
    */
   async #takeTurn(woke: boolean, cause: number): Promise<Done | undefined> {
     const own = this.#own;
     await this.betweenSteps(own, async () => {});
     let wake = woke ? null : this.#wake;
+    const handledBefore = this.#handled;
     if (woke) this.#handled = this.#wake ?? this.#handled;
     // With a test clock, `sleepFor` reads the node's time, and the save uses this corrected wake time.
     let correctedWake: Promise<number> | undefined;
@@ -370,8 +386,7 @@ class DueRunner<S> extends Runner<S> {
       const labels = { [unfinishedLabel]: String(pending ?? "none"), ...(!woke && { [unfinishedMessageLabel]: "true" }) };
       return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), ...labels });
     };
-    const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn);
-    turn.voter = this.voter;
+    const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn, this.commits);
     turn.isServed = true;
     turn.output.dropsIfFull = true;
     turn.questions.beginWait = this.#slot.beginWait;
@@ -398,13 +413,16 @@ class DueRunner<S> extends Runner<S> {
     });
     let isLast: boolean;
     try {
-      isLast = (await this.monitor.detector.stepping(false, () => this.#step(served))) === done;
-      await turn.resume(); // the step may have left a wait unfinished
+      isLast = await this.attempt(turn, false, () => this.#step(served));
     } catch (error) {
       await turn.output.reset();
-      throw error;
+      const conflict = this.voter?.conflict;
+      if (!conflict) throw error;
+      if (!this.conflicts.record(conflict, turn.attempt)) throw conflict;
+      this.#handled = handledBefore;
+      this.#readLabels(); // the step may have saved in its middle
+      return undefined;
     } finally {
-      turn.voter = undefined;
       turn.hasFailed = true; // an effect that the step has left running must not set a deadline
       own.hold.progress();
       own.rewindInbox();
@@ -414,7 +432,8 @@ class DueRunner<S> extends Runner<S> {
     const isIgnored = cause > 0 && cause === own.firstUnread?.number && !turn.consumed.some(({ number }) => number === cause);
     const retries = isIgnored ? this.#retries + 1 : 0;
     await this.save(own, turn, { ...this.#labels(wake, retries), ...(isLast && { [finished]: "true" }) });
-    [this.#wake, this.#isUnfinished, this.#retries] = [wake, false, retries];
+    this.commits.warnOfSkipped();
+    this.#readLabels();
     return isLast ? done : undefined;
   }
 

@@ -1,56 +1,81 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Finds the transactions that a step has committed, and that its repeat does not reach.
+// Tracks the transactions of one agent's step across its attempts.
 
-import type { AsyncLocalStorage } from "node:async_hooks";
 import { hasCode } from "../base/errors.js";
-import { builtin } from "../base/runtime.js";
+import { unlessAborted } from "../tasks/waits.js";
 import { type StepWarnings, skippedCommit, skippedUnknown } from "./step-warnings.js";
 
 const maxCommits = 1000; // that are remembered for one step
 
-let current: AsyncLocalStorage<StepCommits> | undefined;
-
-/** The transactions of one agent's current step, with the warning for skipping each. */
+/** The transactions of one agent's current step. */
 export class StepCommits {
   readonly #warnings: StepWarnings;
-  /** The transactions of the running attempt, since its last save. */
+  /** The transactions with an id of the running attempt, since its last save, with the warning for skipping each. */
   readonly #unsaved = new Map<string, string>();
-  /** The transactions of earlier attempts that the running attempt has not reached. */
+  /** The transactions with an id of earlier attempts that the running attempt has not reached. */
   readonly #expected = new Map<string, string>();
+  /** The ids of all commits since the last save, and whether the running attempt has reached each. */
+  readonly #reached = new Map<string, boolean>();
+  /** The step's transactions in flight, also those of earlier attempts. These promises never reject. */
+  readonly #pending = new Set<Promise<unknown>>();
 
   constructor(warnings: StepWarnings) {
     this.#warnings = warnings;
   }
 
-  /** Runs a step from the saved state, and records its transactions. */
-  attempt<T>(step: () => T): T {
+  /** Records that the step starts from the saved state. */
+  beginAttempt(): void {
     for (const [txn, hazard] of this.#unsaved) this.#expected.set(txn, hazard);
     this.#unsaved.clear();
-    if (builtin) current ??= new (builtin("node:async_hooks").AsyncLocalStorage)();
-    return current ? current.run(this, step) : step();
+    for (const txn of this.#reached.keys()) this.#reached.set(txn, false);
   }
 
-  /** Records that a repeat would start after the transactions of the running attempt. */
-  saved(): void {
+  /** Records that a repeat would start after the transactions of the running attempt. `keepsSkipped` leaves `hasSkipped` unchanged. */
+  saved(keepsSkipped: boolean): void {
     this.#unsaved.clear();
+    for (const [txn, isReached] of this.#reached) if (isReached || !keepsSkipped) this.#reached.delete(txn);
   }
 
-  /** Reports the transactions that the step's last attempt has not reached. */
+  /** Records that the running attempt has made a commit, or has got it again. */
+  reach(txn: string): void {
+    if (this.#reached.has(txn) || this.#reached.size < maxCommits) this.#reached.set(txn, true);
+  }
+
+  /** Whether an earlier attempt has made a commit that the running attempt has not reached. */
+  get hasSkipped(): boolean {
+    return [...this.#reached.values()].includes(false);
+  }
+
+  /** Makes the step's next save wait for a call, unless the signal aborts first. */
+  track(call: Promise<unknown>, signal: AbortSignal): void {
+    // Each call has its own signal, because Node.js warns about more than 10 listeners on one.
+    const ended: Promise<unknown> = unlessAborted(call, AbortSignal.any([signal]))
+      .catch(() => {})
+      .finally(() => this.#pending.delete(ended));
+    this.#pending.add(ended);
+  }
+
+  /** Returns a promise for the end of the calls in flight, if there are any. */
+  pending(): Promise<unknown> | undefined {
+    return this.#pending.size > 0 ? Promise.all(this.#pending) : undefined;
+  }
+
+  /** Reports the transactions with an id that the step's last attempt has not reached. A correct repeat can skip the others. */
   warnOfSkipped(): void {
     for (const [txn, hazard] of this.#expected) this.#warnings.warn(hazard, txn);
     this.#expected.clear();
   }
 
-  /** Runs a transaction, and records its outcome. */
+  /** Runs a transaction with an id, and records its outcome. */
   async recording<T>(txn: string, run: () => Promise<T>): Promise<T> {
     const earlier = this.#expected.get(txn) ?? this.#unsaved.get(txn);
     this.#expected.delete(txn);
     this.#record(txn, earlier ?? skippedUnknown); // the step may abandon the call
     try {
       const result = await run();
-      this.#record(txn, skippedCommit);
+      if (this.#unsaved.has(txn)) this.#unsaved.set(txn, skippedCommit); // unless the step has been saved meanwhile
       return result;
     } catch (error) {
       const mayHaveCommitted = earlier !== undefined || hasCode(error, "outcome_unknown");
@@ -62,13 +87,4 @@ export class StepCommits {
   #record(txn: string, hazard: string): void {
     if (this.#unsaved.size + this.#expected.size < maxCommits) this.#unsaved.set(txn, hazard);
   }
-}
-
-/**
- * Runs a transaction, and records it for the calling step, if there is one. A transaction without an id is ignored,
- * because a correct repeat must skip it.
- */
-export function recording<T>(txn: string | undefined, run: () => Promise<T>): Promise<T> {
-  const commits = current?.getStore();
-  return commits && txn ? commits.recording(txn, run) : run();
 }

@@ -10,7 +10,6 @@ import { partOf } from "../store/message.js";
 import { sleep } from "../tasks/waits.js";
 import type { Connection } from "../transport/connection.js";
 import { decisionsOf } from "./decisions.js";
-import { recording } from "./step-commits.js";
 
 const maxTimeout = 600_000;
 const slack = 5000;
@@ -22,6 +21,7 @@ const decisive = ["txn_aborted", "txn_undone", "txn_locked", "request_mismatch"]
 const minPause = 200; // ms between two requests for an occupied id
 const maxPause = 2000;
 const onceLevel = 7; // the feature level of transactions with an id
+const stepLevel = 11; // the feature level of transactions in a step
 /** The prefix of a transient no vote: a Go agent is busy, or the cluster cannot get the vote. */
 const inStep = "it is in the middle of a step";
 
@@ -48,8 +48,58 @@ export interface Committed {
   repeated: boolean;
 }
 
+/** The mark on the result of a transaction without an id. */
+export interface Repeatable {
+  /**
+   * Whether an earlier attempt of the step made the commit, so that this call changed nothing. The property is not
+   * enumerable. If a participant has the name `repeated`, the property is that agent's version instead.
+   */
+  readonly repeated?: boolean;
+}
+
+/** The result of a transaction without an id: the new version of each agent, by name. */
+export type NewVersions = Record<string, number> & Repeatable;
+
 /** The result of a transaction whose id may be `undefined`. */
-export type TransactResult<Id> = Id extends string ? Committed : Record<string, number>;
+export type TransactResult<Id> = Id extends string ? Committed : NewVersions;
+
+/** @internal A commit, with the id of its transaction. */
+export interface Commit extends Committed {
+  txn: string;
+}
+
+/** @internal The field `step` of a transaction's request. */
+export interface StepIdentity {
+  namespace: string | undefined;
+  agent: string;
+  fence: string;
+  after: number;
+  scope: string;
+  occurrence: number;
+}
+
+/** @internal One call of `transact`. */
+export interface TxnCall {
+  db: Connection;
+  participants: { agent: string }[];
+  /** The id that the program has chosen, if any. */
+  id: string | undefined;
+  /** Begins the transaction, and waits for its decision. */
+  send(step?: StepIdentity): Promise<Commit>;
+}
+
+/** @internal The step that calls `transact`. */
+export interface Initiator {
+  /** If set, it must be called when the transaction turns out to need a wait: see `Agent.beginWait`. */
+  readonly beginWait: (() => () => void) | undefined;
+  transact(call: TxnCall): Promise<Commit>;
+}
+
+/** A transaction as it is sent, apart from its deadline. */
+interface Request extends Pick<TxnCall, "participants" | "id">, Pick<Initiator, "beginWait"> {
+  timeout: number;
+  step: StepIdentity | undefined;
+}
 
 /** One agent's part in a transaction. */
 export interface TxnParticipant {
@@ -89,22 +139,34 @@ export interface TxnInfo {
   participants: TxnParticipant[];
 }
 
-/** Begins a transaction and waits for its decision. */
+/** @internal Begins a transaction and waits for its decision. */
 export async function transact(
   db: Connection,
   payloads: object,
-  { timeout = 10_000, id: onceId }: Partial<TransactOnceOptions>,
+  { timeout = 10_000, id }: Partial<TransactOnceOptions>,
+  initiator: Initiator | undefined,
   signal?: AbortSignal,
-): Promise<Record<string, number> | Committed> {
+): Promise<NewVersions | Committed> {
   if (!(timeout > 0 && timeout <= maxTimeout))
     throw invalid(`the transaction timeout must be between 1 and ${maxTimeout} ms, not ${timeout}`);
   const participants = Object.entries(payloads).map(([name, payload]) => ({
     agent: db.nameOf(name),
     ...partOf(encode(payload).data),
   }));
+  if (id !== undefined) checkedId(id);
+  const send = (step?: StepIdentity) => commit(db, { participants, id, timeout, step, beginWait: initiator?.beginWait }, signal);
+  const { versions, repeated } = await (initiator ? initiator.transact({ db, participants, id, send }) : send());
+  if (id !== undefined) return { versions, repeated };
+  if (!Object.hasOwn(versions, "repeated")) Object.defineProperty(versions, "repeated", { value: repeated });
+  return versions as NewVersions;
+}
+
+/** Sends a transaction as soon as its id is free, and waits for its decision. */
+async function commit(db: Connection, request: Request, signal: AbortSignal | undefined): Promise<Commit> {
+  const { id: onceId, timeout } = request;
   for (;;) {
     try {
-      return await recording(onceId, () => attempt(db, participants, timeout, onceId));
+      return await attempt(db, request);
     } catch (error) {
       if (!onceId || !hasCode(error, "txn_locked") || error.reasonCode !== "txn_id_in_use") throw error;
       if (await awaitId(db, onceId, timeout, signal)) continue;
@@ -133,57 +195,66 @@ export async function clusterStatus(db: Connection): Promise<{ machine_time: str
 }
 
 /** Sends a transaction with a new deadline, and waits for its decision. */
-async function attempt(
-  db: Connection,
-  participants: object[],
-  timeout: number,
-  onceId: string | undefined,
-): Promise<Record<string, number> | Committed> {
-  const once = onceId !== undefined;
-  const id = once ? checkedId(onceId) : random(16);
+async function attempt(db: Connection, request: Request): Promise<Commit> {
+  const { participants, timeout, step, id = random(16) } = request;
+  const once = request.id !== undefined;
   const { machine_time, feature_level = 0 } = await clusterStatus(db);
   const deadline = newDeadline(Date.parse(machine_time), timeout);
-  const body = JSON.stringify({ id, deadline, participants, ...(once && { once }) });
+  const body = JSON.stringify({ id, deadline, participants, step, ...(once && { once }) });
   try {
-    const decided = await decisionsOf(db).calling(id, deadline, () => awaitDecision(db, body, timeout));
+    const decided = await decisionsOf(db).calling(id, deadline, () => awaitDecision(db, body, request));
     const versions = Object.fromEntries(decided.participants.map(({ agent, version = 0 }) => [agent, version]));
     // After a lost response, the node marks this call's own commit as a repeat.
-    return once ? { versions, repeated: decided.repeated === true && decided.deadline_at !== deadline } : versions;
+    const repeated = once ? decided.repeated === true && decided.deadline_at !== deadline : decided.txn !== id;
+    return { txn: decided.txn, versions, repeated };
   } catch (error) {
     if (!(error instanceof HawserError)) throw error;
     const { code, detail } = error;
     if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // the agent may not have started yet
     if (code === "txn_aborted") throw await aborted(db, id, detail);
-    if (once && code === "invalid" && feature_level < onceLevel) {
-      const tooOld = `a transaction with an id needs feature level ${onceLevel}; upgrade all nodes to 0.6.0 or later: ${detail}`;
-      throw new HawserError(
-        { code: "unimplemented", reason_code: "feature_level", retry: "never", detail: tooOld },
-        { cause: error },
-      );
+    const isTooOld = code === "invalid" || error.reasonCode === "feature_level";
+    if (once && code === "invalid" && feature_level < onceLevel)
+      throw tooOld(`a transaction with an id needs feature level ${onceLevel}; upgrade all nodes to 0.6.0 or later`, error);
+    if (step && isTooOld && feature_level < stepLevel) {
+      const remedy = "upgrade all nodes to 0.10.0 or later, and finish the upgrade";
+      throw tooOld(`a transaction in a step needs feature level ${stepLevel}; ${remedy}`, error);
     }
     if (error.retry === "never" && code !== "request_expired") throw error;
-    const remedy = once ? "repeat the call" : "look it up with showTransaction()";
+    const remedy = once || step ? "repeat the call" : "look it up with showTransaction()";
     const unknown = `transaction ${id} may have committed; ${remedy}: ${detail}`;
     throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: unknown }, { cause: error });
   }
+}
+
+function tooOld(problem: string, cause: HawserError): HawserError {
+  const detail = `${problem}: ${cause.detail}`;
+  return new HawserError({ code: "unimplemented", reason_code: "feature_level", retry: "never", detail }, { cause });
 }
 
 /**
  * Sends a transaction's request until it has committed, or throws its error. Each repeat joins the same transaction,
  * also at another node. A node responds before an attempt times out, because a timeout would cost the connection.
  */
-async function awaitDecision(db: Connection, body: string, timeout: number): Promise<TxnInfo & { repeated?: boolean }> {
+async function awaitDecision(db: Connection, body: string, request: Request): Promise<TxnInfo & { repeated?: boolean }> {
+  const { timeout, beginWait } = request;
   const end = performance.now() + timeout + slack;
-  const headers = { "Decision-Wait": String(Math.ceil(decisionWait * timeout)) };
-  for (let hasBegun = false; performance.now() < end; hasBegun = true) {
-    const call = { headers, body, timeout: Math.max(Math.ceil(end - performance.now()), 1), attempt: attemptLimit * timeout };
-    try {
+  let endWait: (() => void) | undefined;
+  let hasBegun = false;
+  try {
+    for (; performance.now() < end; hasBegun = true) {
+      // A step that withholds its votes first finds out whether the transaction has already committed.
+      const wait = beginWait && !hasBegun ? 1 : Math.ceil(decisionWait * timeout);
+      const headers = { "Decision-Wait": String(wait) };
+      const call = { headers, body, timeout: Math.max(Math.ceil(end - performance.now()), 1), attempt: attemptLimit * timeout };
       const info = (await db.call("POST", "transactions", call)).json() as TxnInfo;
       if (info.state !== "PENDING") return info;
-    } catch (error) {
-      if (!hasBegun || !(error instanceof HawserError) || decisive.includes(error.code)) throw error;
-      throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: error.detail }, { cause: error });
+      endWait ??= beginWait?.();
     }
+  } catch (error) {
+    if (!hasBegun || !(error instanceof HawserError) || decisive.includes(error.code)) throw error;
+    throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: error.detail }, { cause: error });
+  } finally {
+    endWait?.();
   }
   throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: "it is still undecided" });
 }

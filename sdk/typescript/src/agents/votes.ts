@@ -15,15 +15,16 @@ import type { Owned } from "../store/agent.js";
 import { warnOnce } from "../store/hazards.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { decisionsOf, isUndecided } from "./decisions.js";
-import { Overlap } from "./overlap.js";
-import { isRecord, partsOf, patch } from "./parts.js";
-import type { StepWarnings } from "./step-warnings.js";
+import { Overlap, type StepConflict } from "./overlap.js";
+import { compose, isRecord, type Origins, partsOf, patch } from "./parts.js";
 import { clusterStatus, type TxnInfo } from "./transact.js";
+import { Withholding } from "./withholding.js";
 
 const reportInterval = 1000; // min ms between two reports of a failed `prepare`
 const maxReason = 256; // max bytes of the reason for a no vote
 const retryPause = 250; // ms after a transient error
 const decisionWait = 100; // max ms for which a vote claim waits for a decision
+const overwritten = "the step overwrote a commit with a value from before its wait";
 const blockedVotes =
   "a step asks outside of turn.wait, so the agent cannot vote until the answer arrives, and its transactions may time out; " +
   "write turn.wait(() => turn.ask(agent, question))";
@@ -64,16 +65,15 @@ type VoteRequests = {
 export interface Voting {
   /**
    * Calls the program's `prepare` function on a state, and returns the state that the transaction
-   * would commit.
+   * would commit. With `isTraced`, it also returns the origins of that state's parts.
    */
-  change(state: Encoded, request: TxnRequest): Promise<Encoded>;
+  change(state: Encoded, request: TxnRequest, isTraced: boolean): Promise<[Encoded, Origins]>;
   decode(state: Encoded): unknown;
   /** Tracks the unknown fields of the step's state, if the agent has any. */
   unknown: UnknownFields | undefined;
   log(message: string): void;
   /** Logs a message even without the option `log`. */
   warn(message: string): void;
-  warnings: StepWarnings;
   schema: string | undefined;
 }
 
@@ -92,24 +92,32 @@ export class Voter {
   labels: Record<string, string> = {};
   /** Whether the step has accessed its state, so that it may keep a value across a wait. */
   isExposed = false;
-  #overlap: Overlap;
+  /** The conflict of the running attempt. Once it is set, the attempt saves nothing. */
+  conflict: StepConflict | undefined;
+  #overlap = new Overlap();
+  /** Set while the repeat after a conflict runs. */
+  #withholding: Withholding | undefined;
   readonly #own: Owned;
   readonly #run: Voting;
   /** The waiting step's state, with the changes of transactions applied. */
   #unsaved: Encoded;
   /** The step's state at the start of its wait. */
   #before: Encoded | undefined;
+  /** The origins of the parts of `#unsaved` in `#before`, once a transaction has committed during the wait. */
+  #origins: Origins | undefined;
+  /** Whether a step waits, as opposed to running, or to a pause between steps. */
+  #isStepWaiting = false;
+  /** Whether the current wait is the step's opening wait for a message. The step may change what its commits change. */
+  #isOpening = false;
   /**
-   * Whether the step may combine the result of its current wait with state that it read before the
-   * wait, as in `turn.state.n += await turn.wait(f)`.
+   * The state before and after the commits of a wait, until the step reads the state. It reveals a step that combines the
+   * wait's result with a value from before the wait, as in `turn.state += await turn.wait(f)`.
    */
-  #isOperand = false;
-  /**
-   * The state before and after a transaction changed it during a step's wait. It is used to detect
-   * that the step overwrites the change. It is set only if `#isOperand` was true, and is cleared
-   * when the step reads the state.
-   */
-  #unread: [Encoded, Encoded] | undefined;
+  #unread: { before: Encoded; after: Encoded; isOpening: boolean } | undefined;
+  /** The number of attempts that have ended. */
+  #attempts = 0;
+  /** The number of transactions in flight that the step has begun, and that need this agent's vote. */
+  #ownTransactions = 0;
   /** The agent's first head, until the first wait or step ends. */
   #start: number | undefined;
   #isOpen = false;
@@ -130,7 +138,6 @@ export class Voter {
     this.#own = own;
     this.#run = run;
     this.#start = own.head;
-    this.#overlap = new Overlap(run.warnings);
     this.saved = this.#unsaved = saved;
   }
 
@@ -139,9 +146,32 @@ export class Voter {
     void this.#voteLoop(isServed);
   }
 
-  /** Records that a step begins a transaction, which probably needs this agent's vote. */
-  expectRequest(): void {
+  /** Records a transaction of the step that needs this agent's vote. No wait of the step ends before that call. */
+  expectRequest(call: Promise<unknown>): void {
+    const end = () => {
+      this.#ownTransactions--;
+      this.#notify();
+    };
+    this.#ownTransactions++;
+    call.then(end, end);
     this.#expectsRequest = true;
+    this.#notify();
+  }
+
+  /** Makes the next attempt of a step withhold its votes. */
+  withhold(): void {
+    this.#withholding = new Withholding(() => {
+      if (this.#isStepWaiting && !this.#isOpen) this.#allow();
+    });
+    this.#own.beginWait = this.#withholding.beginWait;
+  }
+
+  /** Records that an attempt of a step has ended. */
+  endAttempt(): void {
+    this.#withholding?.stop();
+    this.#withholding = this.#own.beginWait = undefined;
+    this.#isStepWaiting = false;
+    this.#attempts++;
     this.#notify();
   }
 
@@ -164,9 +194,17 @@ export class Voter {
    * Lets transactions change the agent's state while a step waits. `state` is the step's current
    * state.
    */
-  open(state: unknown, isOperand = false): void {
-    if (!this.#before) this.#before = this.#unsaved = this.#encode(state);
-    this.#isOperand = isOperand;
+  open(state: unknown, isOpening: boolean): void {
+    if (!this.#before) {
+      this.#before = this.#unsaved = this.#encode(state);
+      this.#origins = undefined;
+    }
+    this.#isOpening = isOpening;
+    this.#isStepWaiting = true;
+    if (this.#isOpen || !this.#withholding?.beginWithholding()) this.#allow();
+  }
+
+  #allow(): void {
     if (this.#idleSince !== undefined && performance.now() - this.#idleSince >= pollDelay.ms) this.#isWanted = true;
     this.#isOpen = true;
     this.#isClosing = false;
@@ -183,9 +221,10 @@ export class Voter {
     return this.#run.unknown?.add(encode(state), state) ?? encode(state);
   }
 
-  /** Waits for the queued transactions, and then blocks further ones. */
-  async #close(): Promise<void> {
+  /** Waits for the queued transactions, and then blocks further ones. It gives up once `isOver` returns true. */
+  async #close(isOver = () => false): Promise<void> {
     await this.#await(() => {
+      if (isOver()) return true;
       if (!this.#isWanted) this.#isOpen = false;
       this.#isClosing = true;
       return !this.#isOpen;
@@ -197,38 +236,64 @@ export class Voter {
    * step's state.
    */
   async resume(step: { checkedState: unknown }): Promise<void> {
-    do await this.#close();
-    while (this.#isOpen); // repeat if a concurrent wait of the same step has allowed transactions again
-    const state = step.checkedState;
-    if (this.#before && !isSame(this.#unsaved, this.#before)) {
-      const detail = "the step and a transaction both changed the state while the step was waiting";
-      // A step cannot ignore this conflict. If the step catches the error, the check throws again
-      // before the next save.
-      if (!isSame(this.#encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
-      const held = partsOf(state);
-      step.checkedState = patch(state, this.#run.decode(this.#unsaved), held);
-      if (this.isExposed) this.#overlap.resume(this.#before, this.#unsaved, held, step.checkedState);
-      this.#run.unknown?.find(this.#unsaved, step.checkedState);
-      if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
+    const attempts = this.#attempts;
+    const isOver = () => this.#attempts !== attempts; // a wait that a failed attempt has left must not end the next attempt's
+    do {
+      if (this.#ownTransactions > 0) await this.#await(() => isOver() || !this.#isStepWaiting || this.#ownTransactions === 0);
+      await this.#close(isOver);
+      if (isOver()) return;
+    } while (this.#isOpen); // repeat if a concurrent wait of the same step has allowed transactions again
+    this.#isStepWaiting = false;
+    const [state, before, after, origins] = [step.checkedState, this.#before, this.#unsaved, this.#origins];
+    if (before && origins) {
+      if (isSame(this.#encode(state), before)) this.#apply(step, before, origins);
+      else if (!isSame(after, before)) this.#fail("the step and a commit both changed the state while the step was waiting");
     }
     this.#before = this.#start = undefined;
   }
 
-  /** Records the state that the step has saved, and its encoding. */
-  recordSave(state: unknown, saved: Encoded): void {
-    this.saved = saved;
-    this.#overlap.check(state, saved);
+  /** Applies the commits of a wait to the step's state, and watches what they have changed. */
+  #apply(step: { checkedState: unknown }, before: Encoded, origins: Origins): void {
+    const after = this.#unsaved;
+    this.findOverwrite(step.checkedState); // the last chance, because the commits may change the same field again
+    const held = partsOf(step.checkedState);
+    const state = patch(held, this.#run.decode(after), origins);
+    step.checkedState = state;
+    this.#run.unknown?.find(after, state);
+    if (!this.isExposed) return;
+    const now = partsOf(state);
+    this.#overlap.watchParts(held, now);
+    if (!this.#isOpening) this.#overlap.watchFields(before, after, held, now);
+    if (!isSame(before, after)) this.#unread = { before, after, isOpening: this.#isOpening };
+  }
+
+  /** Returns the attempt's conflict, after checking whether the step has overwritten a commit. */
+  findOverwrite(state: unknown): StepConflict | undefined {
+    if (this.conflict || !this.#overlap.hasFields) return this.conflict;
+    try {
+      this.conflict = this.#overlap.overwrite(this.#encode(state));
+    } catch (error) {
+      if (!hasCode(error, "invalid", "schema")) throw error; // a state may be unfit for a save until the step saves it
+    }
+    return this.conflict;
+  }
+
+  /** Throws if a save of the step's state would lose a commit, or a write of the step. */
+  checkSave(state: unknown): void {
+    this.conflict = this.findOverwrite(state) ?? this.#overlap.lostWrite(state);
+    if (this.conflict) throw this.conflict;
   }
 
   /**
-   * Throws if the step has overwritten a value that a transaction changed, without reading the new
-   * value. An example is `turn.state.n += await turn.wait(f)`.
+   * Throws if the step has overwritten a value that a commit changed during the opening wait, without reading the
+   * state. An example is `turn.state.n += (await turn.receive()).json()`.
    */
   read(state: unknown): void {
-    if (!this.#unread) return;
-    const [before, after, now] = [...this.#unread, encode(state)].map(({ data, type }) => decode(data, type));
-    if (overwrites(before, after, now)) throw overwritten();
+    const unread = this.#unread;
     this.#unread = undefined;
+    if (!unread?.isOpening) return;
+    const [before, after, now] = [unread.before, unread.after, encode(state)].map(({ data, type }) => decode(data, type));
+    if (overwrites(before, after, now)) this.#fail(overwritten);
   }
 
   /**
@@ -236,18 +301,23 @@ export class Voter {
    * example is `turn.state += await turn.wait(f)`.
    */
   assign(): void {
-    if (this.#unread) throw overwritten();
+    if (this.#unread) this.#fail(overwritten);
+  }
+
+  #fail(problem: string): never {
+    this.conflict ??= this.#overlap.conflict(problem);
+    throw this.conflict;
   }
 
   /** Allows transactions while no step runs, and returns the saved state. */
   async betweenSteps(rest: () => Promise<void>): Promise<Encoded> {
     await this.#close();
-    this.#unread = undefined;
+    this.#unread = this.conflict = undefined;
     this.isExposed = false;
-    this.#overlap = new Overlap(this.#run.warnings);
+    this.#overlap = new Overlap();
     this.#before = this.#unsaved = this.saved;
     if (this.#idleSince !== undefined) this.#isWanted = true;
-    this.open(undefined);
+    this.#allow();
     await rest();
     const { hold } = this.#own;
     hold.waitsFor = "a transaction";
@@ -263,7 +333,8 @@ export class Voter {
   /** Waits until a transaction has made the next version. For a claim's first wait, the votes before the first step count too. */
   async change(): Promise<void> {
     const { head, stop } = this.#own;
-    await this.#await(() => this.#own.head !== (this.#start ?? head), stop);
+    const endWait = this.#withholding?.beginWait();
+    await this.#await(() => this.#own.head !== (this.#start ?? head), stop).finally(endWait);
   }
 
   async #await(condition: () => boolean, signal = this.#own.signal): Promise<void> {
@@ -365,9 +436,12 @@ export class Voter {
     const request = { id: turn.txn, attempt: turn.attempt ?? 0, agent: this.#own.name, payload, json };
     let saved: Encoded;
     let unsaved: Encoded;
+    let origins: Origins;
     try {
-      saved = await this.#run.change(this.saved, request);
-      unsaved = isSame(this.#unsaved, this.saved) ? saved : await this.#run.change(this.#unsaved, request);
+      const isSaved = isSame(this.#unsaved, this.saved);
+      [saved, origins] = await this.#run.change(this.saved, request, this.#isStepWaiting && isSaved);
+      unsaved = saved;
+      if (!isSaved) [unsaved, origins] = await this.#run.change(this.#unsaved, request, this.#isStepWaiting);
     } catch (error) {
       const isNo = error instanceof VoteNo;
       if (!isNo && isTransient(error)) {
@@ -383,6 +457,7 @@ export class Voter {
     if (this.isExposed) this.#overlap.commit(turn.txn, this.#unsaved, unsaved);
     this.saved = saved;
     this.#unsaved = unsaved;
+    this.#origins = this.#origins ? compose(this.#origins, origins) : origins;
   }
 
   /** Logs an error of `prepare`, and reports it to a node, which names it if the transaction times out. */
@@ -507,9 +582,4 @@ function overwrites(before: unknown, after: unknown, now: unknown): boolean {
   if (!(isRecord(before) && isRecord(after) && isRecord(now)))
     return typeof after !== "object" && before !== after && after !== now;
   return Object.keys(before).some((key) => key in after && key in now && overwrites(before[key], after[key], now[key]));
-}
-
-function overwritten(): HawserError {
-  const detail = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement";
-  return new HawserError({ code: "conflict", retry: "backoff", detail });
 }

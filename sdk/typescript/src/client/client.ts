@@ -5,7 +5,9 @@ import { Questions } from "../agents/question.js";
 import { type RegisterOptions, type Registration, register, Service } from "../agents/registry.js";
 import { Runner, type RunOptions, type Step } from "../agents/run.js";
 import { type ServeOptions, type ServeStep, serve } from "../agents/serve.js";
+import { currentAttempt } from "../agents/step-attempt.js";
 import {
+  type NewVersions,
   showTransaction,
   type TransactOnceOptions,
   type TransactOptions,
@@ -133,6 +135,11 @@ export class Hawser {
     return this.#instance;
   }
 
+  /** @internal The id and the generation of the cluster that has last responded. */
+  get cluster(): string {
+    return this.#transport.cluster;
+  }
+
   /**
    * @internal Returns the fence that `hawser agent run` passed to this process in the environment,
    *   if that command holds the claim on the named agent.
@@ -245,6 +252,7 @@ export class Hawser {
     const asker = this.agent(`questions/${random(16)}`); // provides an inbox for the answer
     return asker.claim(
       async (own) => {
+        own.beginWait = currentAttempt()?.beginWait;
         const questions = new Questions(own);
         try {
           return await questions.ask(agent, question, options);
@@ -260,7 +268,7 @@ export class Hawser {
    * Asks the owners of agents to change them atomically, and returns the new version of each agent.
    * Each owner, in any language, receives its payload in the `prepare` function of `run`, and
    * votes. A no vote or a missing vote changes nothing and throws `txn_aborted`. In a step, use
-   * `Turn.transact`.
+   * `Turn.transact`, which lets the step's own agent vote.
    *
    * An `id` commits at most once, so repeat the call after `outcome_unknown` or an abort. A repeat
    * returns the first commit. It throws `request_mismatch` for other agents or payloads, and
@@ -270,10 +278,13 @@ export class Hawser {
     payloads: Record<string, unknown>,
     options: TransactOnceOptions<Id>,
   ): Promise<TransactResult<Id>>;
-  /** Runs a new transaction with every call, and returns only the new version of each agent. */
-  transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
+  /**
+   * Runs a new transaction, and returns the new version of each agent. Inside a step, it commits once however often
+   * the step is repeated: see `Turn.transact`.
+   */
+  transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<NewVersions>;
   async transact(payloads: Record<string, unknown>, options: TransactOptions = {}): Promise<unknown> {
-    return transact(this, payloads, options);
+    return transact(this, payloads, options, currentAttempt());
   }
 
   /**

@@ -14,7 +14,7 @@ import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js
 import { inEffect } from "../tasks/watched.js";
 import type { Admit, Answer, Call } from "../transport/call.js";
 import { timeFor } from "../transport/retry.js";
-import { type Delta, type Saving, type Sending, saveWithMessages, triesDeltas } from "./batch.js";
+import { type Delta, keepCommits, type Saving, type Sending, saveWithMessages, triesDeltas } from "./batch.js";
 import {
   type AnyEffectOptions,
   currentAttempt,
@@ -25,7 +25,8 @@ import {
   runOnce,
 } from "./effect.js";
 import type { StoreConnection } from "./handle.js";
-import { KnownVersion, schemaDropped, skipped, warnOnce } from "./hazards.js";
+import { schemaDropped, warnOnce } from "./hazards.js";
+import { KnownVersion } from "./known-version.js";
 import { answers, Message } from "./message.js";
 import { warnAboutRemaining } from "./remaining.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
@@ -87,6 +88,13 @@ export class Agent {
   known = new KnownVersion();
   /** @internal If set, saves, reads of the inbox and the beginnings of effects wait for a place. The outcome of an effect never waits. */
   admit: Admit | undefined;
+  /**
+   * @internal Set while a step withholds its votes. A wait for a message calls it once the inbox has proved empty, and
+   *   calls its result afterwards.
+   */
+  beginWait: (() => () => void) | undefined;
+  /** The claim of this handle whose `work` is running. */
+  #claim: Owned | undefined;
   #head = 0;
   #seen: string | undefined;
   /** A save whose response was lost. The next save finds out whether it was applied. */
@@ -121,7 +129,7 @@ export class Agent {
 
   /** @internal Sets the version that the next save is based on. */
   setBase(head: number, seen?: string | null, state?: Encoded["data"], schema?: string): void {
-    this.known.record(head, schema);
+    this.known.record(head, seen ?? undefined, schema);
     this.keepBase(state);
     this.#head = head;
     this.#seen = seen ?? undefined;
@@ -161,12 +169,8 @@ export class Agent {
   }
 
   /** @internal Returns the warnings to log if the program's next save succeeds. */
-  hazards({ schema, overwrite }: SaveOptions = {}): string[] {
-    const hazards: string[] = [];
-    const hasSkipped = this instanceof Owned && (this.known.number ?? this.head) !== this.head;
-    if (hasSkipped && !overwrite) hazards.push(skipped);
-    if (this.known.schema && schema === undefined) hazards.push(schemaDropped);
-    return hazards;
+  hazards({ schema }: SaveOptions = {}): string[] {
+    return this.known.schema && schema === undefined ? [schemaDropped] : [];
   }
 
   /** @internal Saves an encoded state. */
@@ -191,7 +195,7 @@ export class Agent {
           found && found.parent === lost?.parent && found.sha256 === lost.sha256 && found.instance === this.db.instance;
         if (isOwn) {
           this.#head = found.version;
-          this.known.record(found.version, found.schema);
+          this.known.record(found.version, this.#seen, found.schema);
           const isSameState = found.sha256 === hex(digest);
           this.keepBase(isSameState ? data : undefined);
           if (isSameState && lost.what === what()) return found;
@@ -217,6 +221,7 @@ export class Agent {
       "Repr-Digest": digestHeader(digest),
       ...labelHeader(labels),
       ...tagHeaders(saving),
+      ...keepCommits(this, saving.endsStep),
       ...(schema && { "Hawser-Schema": schema }),
       "Idempotency-Key": random(16),
     };
@@ -325,7 +330,9 @@ export class Agent {
     // A rollback to a cut may have returned messages.
     if (isNewest && number !== this.#head && answer.headers.get("Hawser-Resumes")) this.#taken = 0;
     if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body, schema);
-    else if (number === this.#head) this.known.record(number, schema);
+    else if (number === this.#head) this.known.record(number, this.#seen, schema);
+    // A program may load through this handle, and save through its claim.
+    if (isNewest && this.#claim && this.#claim.head < number) this.#claim.setBase(number, this.#seen, undefined, schema);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
   }
 
@@ -503,12 +510,14 @@ export class Agent {
    *   none.
    */
   async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
-    if (!this.admit && !this.#hasBacklog) return this.#readInbox(after, Math.round(ms), { signal });
+    if (!this.admit && !this.#hasBacklog && !this.beginWait) return this.#readInbox(after, Math.round(ms), { signal });
     // A long poll must hold no place, so a read without a wait comes first.
     const end = performance.now() + ms;
     const ready = await this.#readInbox(after, 0, { signal, admit: this.admit });
     const wait = Math.round(end - performance.now());
-    return ready.length > 0 || wait <= 0 ? ready : this.#readInbox(after, wait, { signal });
+    if (ready.length > 0 || wait <= 0) return ready;
+    const endWait = this.beginWait?.();
+    return this.#readInbox(after, wait, { signal }).finally(endWait);
   }
 
   async #readInbox(after: number, wait: number, call: Pick<Call, "signal" | "admit">): Promise<Message[]> {
@@ -541,12 +550,20 @@ export class Agent {
    * Waits until the agent is free, and owns it while `work` runs, so that no other process can save
    * it. If ownership is lost, `own.signal` aborts and further writes fail.
    *
-   * The claim starts at the newest version, so load inside `work`. A save that overwrites versions
-   * after this handle's last load logs a warning, once per agent.
+   * If this handle or one of its claims has loaded or saved, the claim starts at that version, and its save throws
+   * `conflict` if another writer has saved since. So load inside `work`. Otherwise the claim starts at the newest version.
    */
   async claim<T>(work: (own: Owned) => Promise<T>, options: ClaimOptions = {}): Promise<T> {
     const query = { priority: options.priority };
-    return hold(this.db, "claims", this.name, options, query, (held) => work(new Owned(this.db, held, this.known)));
+    return hold(this.db, "claims", this.name, options, query, async (held) => {
+      const own = new Owned(this.db, held, this.known);
+      this.#claim = own;
+      try {
+        return await work(own);
+      } finally {
+        if (this.#claim === own) this.#claim = undefined;
+      }
+    });
   }
 
   /**
@@ -607,7 +624,7 @@ export class Agent {
   }
 }
 
-/** A handle to an agent that this process owns. It starts at the newest version. */
+/** A handle to an agent that this process owns. See `Agent.claim` for the version at which it starts. */
 export class Owned extends Agent {
   /** Aborts when the ownership is lost. Pass it to whatever the agent calls. */
   readonly signal: AbortSignal;
@@ -624,8 +641,8 @@ export class Owned extends Agent {
   /** @internal */
   constructor(db: StoreConnection, held: Hold, known = new KnownVersion()) {
     super(db, held.name);
-    this.setBase(held.version?.version ?? 0, held.seen);
-    this.known = known; // after setBase, because the program has not loaded the version of the grant
+    this.setBase(...known.baseOfClaim(held.version?.version ?? 0, held.seen ?? undefined));
+    this.known = known; // after setBase, because the program may not have loaded the version of the grant
     this.hold = held;
     this.signal = held.signal;
     this.stop = held.signal;

@@ -9,7 +9,7 @@ import type { TagOptions } from "../base/tags.js";
 import type { Version, VersionRef } from "../base/version.js";
 import { apply } from "../codec/delta.js";
 import { decodeJson, type Encoded, isJson } from "../codec/state.js";
-import { type Answer, type Call, inboxWaitHeader } from "../transport/call.js";
+import { type Answer, type Call, inboxWaitHeader, keepCommitsHeader } from "../transport/call.js";
 import type { Connection } from "../transport/connection.js";
 import type { Handle } from "./handle.js";
 import { partOf } from "./message.js";
@@ -27,6 +27,13 @@ export interface Saving extends Encoded, TagOptions {
   send?: Sending[];
   /** If false, the save throws at once if the inbox of a recipient is full. */
   waitsForInbox?: boolean;
+  /** Whether the save records the progress of a step, so that the node forgets the step's commits. */
+  endsStep?: boolean;
+}
+
+/** Returns the header with which a save under a claim keeps the commits of the agent's step, unless it ends that step. */
+export function keepCommits(agent: Handle, endsStep = false): Record<string, string> {
+  return !endsStep && agent.fence()["Hawser-Fence"] ? { [keepCommitsHeader]: "true" } : {};
 }
 
 /** The difference between a state and the version that its save is based on. */
@@ -48,7 +55,7 @@ export async function saveAll(db: Connection, savings: [Handle, Saving][], missi
   const parts = savings.flatMap(([agent, saving], i) =>
     encodePart({ ...headOf(db, agent, saving), if_missing: i === 0 ? missing : undefined }, saving.data),
   );
-  const answer = await db.call("POST", "save-all", { ...newWrite(db, savings[0]?.[0]), body: join(parts) });
+  const answer = await db.call("POST", "save-all", { ...newWrite(db, savings), body: join(parts) });
   return recordVersions(answer, savings);
 }
 
@@ -61,7 +68,7 @@ export function triesDeltas(db: Connection): boolean {
 export async function saveWithMessages(agent: Handle, saving: Saving, delta: Delta | undefined): Promise<Version> {
   const { db } = agent;
   const head = headOf(db, agent, saving);
-  const write = newWrite(db, agent);
+  const write = newWrite(db, [[agent, saving]]);
   if (saving.waitsForInbox === false) write.headers = { ...write.headers, [inboxWaitHeader]: "false" };
   const send = async (part: Bytes[], wait = 0) => {
     const answer = await db.call("POST", "save-all", { ...write, body: join(part), wait });
@@ -88,8 +95,10 @@ export async function saveWithMessages(agent: Handle, saving: Saving, delta: Del
 }
 
 /** Returns the options that all attempts of one batch share. */
-function newWrite(db: Connection, first: Handle | undefined): Call {
-  const headers = { "Idempotency-Key": random(16), "Hawser-Instance": db.instance };
+function newWrite(db: Connection, savings: [Handle, Saving][]): Call {
+  const [first, saving] = savings[0] ?? [];
+  const keep = first && savings.length === 1 && keepCommits(first, saving?.endsStep); // a save of several agents ends no step
+  const headers = { "Idempotency-Key": random(16), "Hawser-Instance": db.instance, ...keep };
   return { headers, write: true, admit: first?.admit, attempts: { unknown: 0 } };
 }
 

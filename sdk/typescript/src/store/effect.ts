@@ -164,10 +164,10 @@ class Attempt {
     }
     this.#agent.fence(); // throws if this process has stalled and lost its claim since it began the effect
     receipt.stage = "nothing";
-    const output = new EffectStream(this.#id);
+    const output = new EffectStream(this.#agent, this.#id);
     let value: unknown;
     try {
-      value = await output.call(this.#agent, () => call(known.key));
+      value = await output.call(() => call(known.key));
     } catch (error) {
       if (error instanceof NotDone) await this.#record({ failed: reasonOf(error) });
       throw error;

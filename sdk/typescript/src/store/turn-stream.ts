@@ -7,7 +7,7 @@ import type { AsyncLocalStorage } from "node:async_hooks";
 import { random } from "../base/bytes.js";
 import { hasCode } from "../base/errors.js";
 import { builtin } from "../base/runtime.js";
-import type { OwnedHandle } from "./handle.js";
+import type { Handle, OwnedHandle } from "./handle.js";
 import { encodeChunk, Halves, StreamWriter } from "./stream-writer.js";
 
 const streamedLabel = "hawser.streamed"; // a save with this label commits the chunks of the attempt that the label names
@@ -30,15 +30,18 @@ export class EffectStream {
   isRunning = false;
   /** Joins the surrogate pairs in the effect's strings. */
   readonly halves = new Halves();
-  readonly #step: string;
+  /** The handle whose journal has the effect. */
+  readonly agent: Handle;
+  readonly id: string;
   /**
    * Maps each stream writer that has chunks from this call of the effect to the attempt id of those
    * chunks.
    */
   readonly #attempts = new Map<StreamWriter, string>();
 
-  constructor(id: string) {
-    this.#step = id;
+  constructor(agent: Handle, id: string) {
+    this.agent = agent;
+    this.id = id;
   }
 
   /** Queues an encoded value. */
@@ -46,7 +49,7 @@ export class EffectStream {
     const known = this.#attempts.get(writer);
     const attempt = known ?? random(8);
     this.#attempts.set(writer, attempt);
-    writer.add({ step: this.#step, attempt, value });
+    writer.add({ step: this.id, attempt, value });
     if (!known) writer.hurry();
   }
 
@@ -55,7 +58,8 @@ export class EffectStream {
    * before the caller records the outcome. A streaming error fails the step, but not the effect,
    * because the external call has already happened.
    */
-  async call(agent: object, work: () => unknown): Promise<unknown> {
+  async call(work: () => unknown): Promise<unknown> {
+    const { agent } = this;
     const running = currentEffect ? undefined : (runningEffects.get(agent) ?? new Set());
     if (running) runningEffects.set(agent, running.add(this));
     this.isRunning = true;
@@ -65,7 +69,7 @@ export class EffectStream {
       if (rest && writer) this.add(writer, encodeChunk(rest));
       return result;
     } catch (error) {
-      for (const writer of this.#attempts.keys()) writer.add({ step: this.#step, reset: true });
+      for (const writer of this.#attempts.keys()) writer.add({ step: this.id, reset: true });
       throw error;
     } finally {
       this.isRunning = false;
@@ -76,7 +80,7 @@ export class EffectStream {
 
   /** Notifies readers that the effect is recorded. */
   commit(): void {
-    for (const writer of this.#attempts.keys()) writer.add({ step: this.#step, commit: true });
+    for (const writer of this.#attempts.keys()) writer.add({ step: this.id, commit: true });
   }
 }
 
@@ -121,7 +125,7 @@ export class TurnStream {
    * too many bytes are unsent.
    */
   async add(given: unknown): Promise<void> {
-    const effect = this.#effect();
+    const effect = this.effect();
     const value = encodeChunk((effect?.halves ?? this.#halves).feed(given));
     if (this.#isClosed && !effect) return; // drop a value that leftover work streams after its step has ended
     this.#own.check();
@@ -162,11 +166,8 @@ export class TurnStream {
     if (isFirst) this.#writer?.hurry();
   }
 
-  /**
-   * Returns the effect whose function is streaming the current value, or `undefined` if the step
-   * itself is streaming it.
-   */
-  #effect(): EffectStream | undefined {
+  /** Returns the effect of this turn in whose function the caller runs, or `undefined` if the caller is the step itself. */
+  effect(): EffectStream | undefined {
     const effect = currentEffect ? currentEffect.getStore() : [...(runningEffects.get(this.#own) ?? [])].at(-1);
     return effect?.isRunning && effect !== this.#outerEffect ? effect : undefined;
   }

@@ -9,6 +9,9 @@
  */
 export const inboxWaitHeader = "Inbox-Wait";
 
+/** With the value "true", a save under a claim keeps the commits of the agent's step. Older nodes ignore it. */
+export const keepCommitsHeader = "Keep-Commits";
+
 /** A node omits a response body that exceeds the first header, and reports its size in the second. Older nodes ignore it. */
 export const maxBodyHeader = "Max-Body-Size";
 export const omittedHeader = "Omitted-Body-Size";

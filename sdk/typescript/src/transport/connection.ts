@@ -7,6 +7,7 @@ import type { Answer, Call } from "./call.js";
 export interface Connection {
   readonly namespace: string;
   readonly instance: string;
+  readonly cluster: string;
   call(method: string, path: string, call?: Call): Promise<Answer>;
   pages<T>(path: string, key: string, query: Call["query"], limit?: number): AsyncGenerator<T>;
   given(name: string): string | undefined;
