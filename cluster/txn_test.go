@@ -333,8 +333,8 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 }
 
 // Claim: calls with the same ID, participants and deadline refer to the same transaction, from any
-// process, during and after the transaction. A call with a different deadline refers to a different
-// transaction. No transaction begins after its deadline.
+// process, during and after the transaction. A call with a different deadline gets the same
+// commit. No transaction begins after its deadline.
 func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -354,8 +354,8 @@ func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	}
 	later := txn
 	later.Deadline = now.Add(time.Minute)
-	if _, err := other.Transact(t.Context(), later); !errors.Is(err, hawser.ErrRequestMismatch) {
-		t.Errorf("with another deadline: %v", err)
+	if info, err := other.Transact(t.Context(), later); err != nil || !info.Repeated {
+		t.Errorf("with another deadline: %+v, %v", info, err)
 	}
 	awaitNoTxns(t, c)
 	if info, err := other.Transact(t.Context(), txn); err != nil || !info.Repeated {
