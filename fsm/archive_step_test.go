@@ -22,6 +22,11 @@ import (
 
 // restore continues on a machine that is restored from an archive, which aborts the undecided attempts.
 func (r *stepRun) restore() {
+	// A restored machine refuses a request that has not seen the number of an undone delete.
+	later := newSave(agentID("payer"), "saved", "")
+	later.Request = r.request(r.head("payer").Number)
+	later.Fence, later.Keep = r.fence, &history.KeepCommits{}
+	r.must(later)
 	checkArchive(r.t, r.m)
 	restored := restore(r.t, r.m)
 	r.m = restored.m

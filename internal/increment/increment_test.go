@@ -187,6 +187,7 @@ func TestArchiveReader_RefusesIncrement(t *testing.T) {
 // The reader refuses arbitrary bytes without a panic.
 func FuzzReader(f *testing.F) {
 	f.Add(sample(f))
+	f.Add(stepSample(f))
 	f.Add(encode(f, func(*increment.Writer) error { return nil }))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if _, err := decode(file); err != nil && !isRefusal(err) {

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-func keyOf(t *testing.T, conn *client.Client, id string) string {
+func keyOf(ctx context.Context, t *testing.T, conn *client.Client, id string) string {
 	t.Helper()
-	e, _, err := conn.Agent("shop").BeginEffect(t.Context(), id, hawser.OnUnknownRetry)
+	e, _, err := conn.Agent("shop").BeginEffect(ctx, id, hawser.OnUnknownRetry)
 	noError(t, err)
 	return e.Key
 }
@@ -34,7 +34,7 @@ func TestRestore_IdempotencyKeys(t *testing.T) {
 		simtest.AwaitLevel(t, source)
 		must(source.Agent("shop").Save(ctx, []byte("open")))
 		current := saveArchive(t, source)
-		early, late := keyOf(t, source, "early"), keyOf(t, source, "late")
+		early, late := keyOf(ctx, t, source, "early"), keyOf(ctx, t, source, "late")
 		continues := RestoreOptions{Continues: fmt.Sprintf("%x", [16]byte{1})}
 		for _, a := range []*snapshot.Archive{current, rewritten(t, current, snapshot.WithoutSteps)} {
 			check := func(when, got, want string) {
@@ -46,7 +46,7 @@ func TestRestore_IdempotencyKeys(t *testing.T) {
 			nodes, got := simtest.StartCluster(t, 1, simtest.InMemory), ""
 			beginFirst := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 				if method == hawserv1.Archive_Continue_FullMethodName {
-					got = keyOf(t, nodes.Client(), "early")
+					got = keyOf(ctx, t, nodes.Client(), "early")
 				}
 				return invoke(ctx, method, req, reply, cc, opts...)
 			}
@@ -57,15 +57,15 @@ func TestRestore_IdempotencyKeys(t *testing.T) {
 
 			next := simtest.Start(t)
 			must(Restore(ctx, next, saveArchive(t, conn), continues))
-			check("after a second restore", keyOf(t, next, "late"), late)
+			check("after a second restore", keyOf(ctx, t, next, "late"), late)
 
 			copied := simtest.Start(t)
 			must(Restore(ctx, copied, a, RestoreOptions{}))
-			if keyOf(t, copied, "early") == early {
+			if keyOf(ctx, t, copied, "early") == early {
 				t.Errorf("format %d: a copy has the key of its source", a.Header().Format())
 			}
 			must(Restore(ctx, copied, a, continues))
-			check("after the restore was repeated", keyOf(t, copied, "late"), late)
+			check("after the restore was repeated", keyOf(ctx, t, copied, "late"), late)
 		}
 	})
 }

@@ -75,6 +75,7 @@ func archiveInStep(t *testing.T, n int) (source *client.Client, a *snapshot.Arch
 }
 
 func savePayer(t *testing.T) func(*client.Client) {
+	t.Helper()
 	return func(conn *client.Client) { must(conn.Agent("payer").Save(t.Context(), []byte("new"))) }
 }
 
