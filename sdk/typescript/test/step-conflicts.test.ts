@@ -9,7 +9,7 @@ import { withholdLimit } from "../src/agents/withholding.js";
 import { done, type RunOptions, type Step } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { until } from "./relay.js";
-import { Account, elsewhere, long, runners, start, type WalletTurn } from "./wallets.js";
+import { Account, elsewhere, long, runners, start, type Wallet, type WalletTurn } from "./wallets.js";
 
 let hawser: Server;
 before(async () => {
@@ -152,29 +152,73 @@ for (const [what, wait] of Object.entries(waits)) {
   });
 }
 
-test("a step whose repeats pay with ever new payloads stops with an error", async () => {
-  const account = new Account(hawser, "run");
-  const paying = account.finish(async (turn) => {
+const unsafeSteps: Record<string, (turn: WalletTurn, account: Account) => Promise<unknown>> = {
+  "another payload": (turn, { name, attempts }) => turn.transact({ [name]: { change: -10, reference: attempts } }, long),
+  "another id": (turn, { name, attempts }) =>
+    turn.transact({ [name]: -10 }, { ...long, id: `${name.replace("/", "-")}${attempts}` }),
+  "a save before its payment": async (turn, account) => {
+    turn.state.notes.push("paying");
+    await turn.save();
+    await account.pay(turn, 10);
+  },
+  "a save after its payment": async (turn, account) => {
+    await account.pay(turn, 10);
+    turn.state.notes.push("paid");
+    await turn.save();
+  },
+};
+for (const [what, pay] of Object.entries(unsafeSteps)) {
+  test(`a repeat with ${what} gets an error before it pays again`, async () => {
+    const account = new Account(hawser, "run");
+    const paying = account.finish(async (turn) => {
+      const { state } = turn;
+      await pay(turn, account);
+      state.credits -= 1;
+      return done;
+    });
+    await assert.rejects(paying, { code: "invalid", message: /Save the order first.*"\/credits"/ });
+    assert.equal((await hawser.agent(account.name).load<Wallet>()).credits, 90);
+  });
+}
+
+test("a served step does not pay again in its next claim either", async () => {
+  const account = new Account(hawser, "serve");
+  const wallet = await account.finish(async (turn) => {
+    await turn.receive();
+    if (account.attempts === 4) return done;
     const { state } = turn;
     await turn.transact({ [account.name]: { change: -10, reference: account.attempts } }, long);
     state.credits -= 1;
-    return done;
+    return undefined;
   });
-  await assert.rejects(paying, { code: "invalid", message: /Pay from a step/ });
-  assert.equal(account.attempts, 3);
+  assert.equal(wallet.credits, 90);
 });
 
-test("a step that skips the payments which its state records finishes", async () => {
+test("a repeat tries a refused payment again, and then gets its commit", async () => {
   const account = new Account(hawser, "run");
   const wallet = await account.finish(async (turn) => {
-    const paid = (100 - turn.state.credits) / 10;
-    for (let order = 0; order < 5; order++) {
-      if (order >= paid) await turn.transact({ [account.name]: { change: -10, order } }, long);
-      turn.state.credits -= 1;
+    const { state } = turn;
+    await assert.rejects(account.pay(turn, 1000), { code: "txn_aborted" });
+    await account.pay(turn, 10);
+    state.credits -= 1;
+    return done;
+  });
+  assert.deepEqual([wallet.credits, account.attempts], [89, 2]);
+});
+
+test("a loop that saves each payment with its fee finishes", async () => {
+  const account = new Account(hawser, "run");
+  const wallet = await account.finish(async (turn) => {
+    const { state } = turn;
+    while (state.notes.length < 4) {
+      await account.pay(turn, 10);
+      state.credits -= 1;
+      state.notes.push("paid");
+      await turn.save();
     }
     return done;
   });
-  assert.equal(wallet.credits, 45);
+  assert.deepEqual([wallet.credits, backoffs(account)], [56, 0]);
 });
 
 test("commits before the first access to the state are no conflict", async () => {

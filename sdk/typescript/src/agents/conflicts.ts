@@ -1,54 +1,138 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Decides how a step continues after a conflict with a commit.
+// Decides how a step continues after a conflict with a commit, and keeps its repeat from paying again.
 
-import { invalid } from "../base/errors.js";
-import type { Encoded } from "../codec/state.js";
+import { hasCode, invalid } from "../base/errors.js";
+import { type Encoded, isSame } from "../codec/state.js";
 import { ChangedFields } from "./changed-fields.js";
 import { comparable, type StepConflict } from "./overlap.js";
-import type { StepAttempt } from "./step-attempt.js";
 
-/** The conflicts of one agent's current step. */
+const maxCalls = 1000; // that are remembered for one step
+
+/** A transaction of a step, outside its effects. */
+export interface StepCall {
+  /** The id that the program has chosen, if any. */
+  id: string | undefined;
+  /** The identity under which the node keeps a commit without an id. It is undefined once a save has made the node forget it. */
+  identity: string | undefined;
+  /** The participants. */
+  agents: string;
+  /** The participants with their payloads. */
+  payloads: string;
+}
+
+interface Remembered extends StepCall {
+  /** Whether the running attempt has made this call. */
+  isReached: boolean;
+  /** Whether the call has certainly not committed. */
+  hasFailed: boolean;
+  /** Whether the step has saved progress after the call, so that a correct repeat may skip it. */
+  isSaved: boolean;
+}
+
+/** The conflicts of one agent's current step, and the transactions that its repeat must reach. */
 export class Conflicts {
   #last: StepConflict | undefined;
-  #hasDiverged = false;
+  #calls: Remembered[] = [];
 
   /** Whether an attempt has had a conflict, and the step has not got past it. */
   get hasOccurred(): boolean {
     return this.#last !== undefined;
   }
 
-  /**
-   * Records the conflict of an attempt, and reports whether the step is repeated without a backoff. It throws if each
-   * repeat commits another transaction and conflicts with it, because the step would otherwise pay without end.
-   */
-  record(conflict: StepConflict, attempt: StepAttempt): boolean {
-    const isDiverging = attempt.isDiverging(conflict);
-    if (isDiverging && this.#hasDiverged) {
-      const problem = "each repeat of the step commits another transaction, and conflicts with it; the commits remain";
-      const remedy = 'let prepare make that change, or see "Pay from a step" in the manual';
-      throw invalid(`${problem}; ${remedy}: ${conflict.detail}`, conflict);
+  /** Records that the step starts from the saved state. */
+  beginAttempt(): void {
+    if (!this.#last) this.#calls = [];
+    for (const call of this.#calls) call.isReached = false;
+  }
+
+  /** Returns the commits of earlier attempts that the running attempt has not reached. */
+  #unreached(): Remembered[] {
+    return this.#calls.filter(({ isReached, hasFailed }) => !isReached && !hasFailed);
+  }
+
+  /** Sends a transaction, unless it may be an earlier attempt's payment in another form. */
+  async guard<T>(call: StepCall, send: () => Promise<T>): Promise<T> {
+    const known = this.#calls.find(({ id, identity }) => id === call.id && identity === call.identity);
+    if (!known) this.#checkNew(call);
+    const remembered = known ?? this.#remember(call);
+    const mayHaveCommitted = known !== undefined && !known.hasFailed;
+    remembered.isReached = true;
+    remembered.hasFailed = false;
+    try {
+      return await send();
+    } catch (error) {
+      remembered.hasFailed = hasCode(error, "txn_aborted") || (!mayHaveCommitted && !hasCode(error, "outcome_unknown"));
+      throw error;
     }
-    const hasProgressed = attempt.made.size > 0 && !attempt.commits.hasSkipped;
-    const isFirst = !this.hasOccurred;
+  }
+
+  #checkNew({ agents, payloads }: StepCall): void {
+    const isSimilar = (earlier: Remembered) => (earlier.isSaved ? earlier.payloads === payloads : earlier.agents === agents);
+    if (!this.#last || !this.#unreached().some(isSimilar)) return;
+    const problem = "this transaction may repeat one that the step committed before it was repeated, so it was not sent";
+    const remedy = 'see "Save the order first" in the manual';
+    throw invalid(`${problem}; ${remedy}; the step was repeated because ${this.#last.detail}`, this.#last);
+  }
+
+  #remember(call: StepCall): Remembered {
+    const remembered = { ...call, isReached: true, hasFailed: false, isSaved: false };
+    const oldest = this.#calls.length < maxCalls ? -1 : this.#calls.findIndex(({ isSaved }) => isSaved);
+    if (oldest >= 0) this.#calls.splice(oldest, 1);
+    if (this.#calls.length < maxCalls) this.#calls.push(remembered);
+    return remembered;
+  }
+
+  /**
+   * Records the conflict of an attempt, and reports whether the step is repeated without a backoff: after its first
+   * conflict, or if the attempt has made progress by a new commit.
+   */
+  record(conflict: StepConflict, hasCommitted: boolean): boolean {
+    const isFirst = !this.#last;
     this.#last = conflict;
-    this.#hasDiverged ||= isDiverging;
-    return isFirst || hasProgressed || isDiverging;
+    return isFirst || (hasCommitted && this.#unreached().every(({ isSaved }) => isSaved));
   }
 
-  /** Records a save in the middle of the step. The step is past its conflict once it has saved the write that conflicted. */
-  saved(before: Encoded, after: Encoded): void {
-    if (!this.#last) return;
-    const { path } = this.#last;
-    const changed = new ChangedFields();
-    changed.add(comparable(before), comparable(after));
-    if (changed.paths().some((each) => `${each}/`.startsWith(`${path}/`))) this.clear();
+  /** Reports whether a repeat passes a save that it has made before. That save must not forget the commits ahead. */
+  isReplayed(save: StepSave): boolean {
+    return this.#unreached().some(({ identity }) => identity !== undefined) && !isProgress(save);
   }
 
-  /** Records that the step is past its conflicts. */
+  /** Records a save that has made the node forget the commits. The step is past a conflict once it has saved that write. */
+  saved(save: StepSave): void {
+    if (this.#last && hasChanged(save, this.#last.path)) {
+      this.#last = undefined;
+      this.#calls = this.#calls.filter(({ isReached }) => isReached);
+    }
+    const hasProgressed = this.#calls.length > 0 && isProgress(save);
+    for (const call of this.#calls) {
+      call.identity = undefined;
+      call.isSaved ||= call.isReached && hasProgressed;
+    }
+  }
+
+  /** Records that the step has ended, or that another process may have completed it. */
   clear(): void {
     this.#last = undefined;
-    this.#hasDiverged = false;
+    this.#calls = [];
   }
+}
+
+/** A save of a step. */
+interface StepSave {
+  before: Encoded;
+  after: Encoded;
+  hasConsumed: boolean;
+}
+
+function isProgress({ before, after, hasConsumed }: StepSave): boolean {
+  return hasConsumed || !isSame(before, after);
+}
+
+/** Reports whether a save changes anything at or below a path. */
+function hasChanged({ before, after }: StepSave, path: string): boolean {
+  const changed = new ChangedFields();
+  changed.add(comparable(before), comparable(after));
+  return changed.paths().some((each) => `${each}/`.startsWith(`${path}/`));
 }

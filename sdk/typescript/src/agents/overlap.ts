@@ -16,15 +16,12 @@ const maxAuthors = 100_000; // paths
 
 /** Ends an attempt whose save would lose a commit or a write. The runner repeats the step, even if the step catches it. */
 export class StepConflict extends HawserError {
-  /** The id of the transaction that has committed first. */
-  readonly txn: string;
   /** The field or part that the step has changed. It is empty if it is unknown. */
   readonly path: string;
 
   constructor(txn: string, path: string, problem: string) {
     super({ code: "conflict", retry: "never", detail: `${problem} (transaction ${txn})` });
     this.message = this.detail; // without the advice for a handle's conflict
-    this.txn = txn;
     this.path = path;
   }
 }

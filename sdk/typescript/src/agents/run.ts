@@ -8,7 +8,7 @@ import { scrub } from "../base/scrub.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
 import { finished, isFinished, type Version } from "../base/version.js";
 import type { IfChanged } from "../codec/recorded.js";
-import { decode, type Encoded, encode, isSame } from "../codec/state.js";
+import { decode, type Encoded, encode } from "../codec/state.js";
 import { UnknownFields } from "../codec/unknown.js";
 import type { Hold } from "../leases/lease.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
@@ -27,7 +27,7 @@ import { Conflicts } from "./conflicts.js";
 import { comparable } from "./overlap.js";
 import { type Origins, placesOf, trace, unchangedMembers } from "./parts.js";
 import { answerTo, Questions } from "./question.js";
-import { outsideSteps, StepAttempt } from "./step-attempt.js";
+import { outsideSteps, StepAttempt, type StepHistory } from "./step-attempt.js";
 import { StepCommits } from "./step-commits.js";
 import { StepWarnings } from "./step-warnings.js";
 import { type NewVersions, type TransactOnceOptions, type TransactOptions, type TransactResult, transact } from "./transact.js";
@@ -207,7 +207,7 @@ export class Turn<S> {
     save: (turn: Turn<S>) => Promise<void>,
     limit: number | undefined,
     warn: (message: string) => void,
-    commits: StepCommits,
+    history: StepHistory,
     ensureVersion: () => Promise<void> = async () => {},
   ) {
     this.agent = own;
@@ -217,7 +217,7 @@ export class Turn<S> {
     this.#limit = limit;
     this.output = new TurnStream(own, warn);
     this.questions = new Questions(own, ensureVersion);
-    this.attempt = new StepAttempt(this, commits, ensureVersion);
+    this.attempt = new StepAttempt(this, history, ensureVersion);
     this.progress();
   }
 
@@ -387,9 +387,7 @@ export class Turn<S> {
   checkConflict(): void {
     this.#isOpening = false;
     const conflict = this.voter?.findOverwrite(this.#state);
-    if (!conflict || this.output.effect()) return;
-    // A step that skips the payments which its state records makes all the others now, so that its next repeat finishes.
-    if (!this.attempt.isDiverging(conflict)) throw conflict;
+    if (conflict && !this.output.effect()) throw conflict;
   }
 
   /** Lets transactions change the agent's state while `work` runs. */
@@ -514,8 +512,7 @@ export class Runner<S> {
   #lastFailure = "";
   protected voter: Voter | undefined;
   readonly #warnings = new StepWarnings((message) => this.warn(message));
-  protected commits = new StepCommits(this.#warnings);
-  protected readonly conflicts = new Conflicts();
+  protected readonly history: StepHistory = { commits: new StepCommits(this.#warnings), conflicts: new Conflicts() };
   #lastOwned: Owned | undefined;
   /** The AbortError of the last failed step. */
   #aborted: unknown;
@@ -625,7 +622,11 @@ export class Runner<S> {
     if (this.options.signal) own.stop = AbortSignal.any([own.signal, this.options.signal]);
     logLoss(own, this.warn);
     await logTakeover(own, this.warn);
-    if (this.#lastOwned?.head !== own.head) this.commits = new StepCommits(this.#warnings); // another owner may have completed the step
+    if (this.#lastOwned?.lastSave !== own.lastSave) {
+      // Another owner may have completed the step.
+      this.history.commits = new StepCommits(this.#warnings);
+      this.history.conflicts.clear();
+    }
     this.#lastOwned = own;
     const newest = own.hold.version;
     this.#unknown = undefined;
@@ -641,7 +642,7 @@ export class Runner<S> {
       let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many calls need it
       const found = () => (firstSave ??= this.#ensureVersion(own));
       const save = (turn: Turn<S>) => this.save(own, turn);
-      const turn = new Turn(own, this.stateForStep(own), save, this.options.stepLimit, this.warn, this.commits, found);
+      const turn = new Turn(own, this.stateForStep(own), save, this.options.stepLimit, this.warn, this.history, found);
       let isLast: boolean;
       try {
         isLast = await this.attempt(turn, this.#lastFailure !== "", () => this.#step(turn));
@@ -656,13 +657,14 @@ export class Runner<S> {
         await turn.output.reset();
         const conflict = this.voter?.conflict;
         if (conflict) {
-          if (this.conflicts.record(conflict, turn.attempt)) this.#log(`repeating the step: ${conflict.message}`);
+          if (this.history.conflicts.record(conflict, turn.attempt.hasCommitted))
+            this.#log(`repeating the step: ${conflict.message}`);
           else await this.betweenSteps(own, () => this.backOff(conflict, own));
           continue;
         }
         const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
         if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) {
-          if (!this.options.signal?.aborted) this.commits.warnOfSkipped();
+          if (!this.options.signal?.aborted) this.history.commits.warnOfSkipped();
           throw error;
         }
         await this.betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
@@ -671,7 +673,7 @@ export class Runner<S> {
         own.hold.progress();
         own.rewindInbox(); // redeliver the messages that no save has consumed
       }
-      this.commits.warnOfSkipped();
+      this.history.commits.warnOfSkipped();
       await this.save(own, turn, isLast ? { [finished]: "true" } : {});
       detector.saved();
       if (isLast) return this.state();
@@ -681,11 +683,11 @@ export class Runner<S> {
   /** Runs one attempt of a step up to its save, and reports whether the step has finished the agent. */
   protected async attempt(turn: Turn<S>, isRetry: boolean, step: () => ReturnType<Step<S>>): Promise<boolean> {
     turn.voter = this.voter;
-    if (this.conflicts.hasOccurred) this.voter?.withhold();
+    if (this.history.conflicts.hasOccurred) this.voter?.withhold();
     try {
       const result = await this.monitor.detector.stepping(isRetry, () => turn.attempt.run(step));
       await turn.settle();
-      this.conflicts.clear();
+      this.history.conflicts.clear();
       return result === done;
     } catch (error) {
       turn.attempt.status = "failed";
@@ -829,7 +831,7 @@ export class Runner<S> {
     // Decode a fresh state in two cases: the option `parse` expects objects that it has not seen
     // before, and a failed step may have left work running that still changes the objects of the
     // previous state.
-    const hasFailed = this.#lastFailure !== "" || this.conflicts.hasOccurred;
+    const hasFailed = this.#lastFailure !== "" || this.history.conflicts.hasOccurred;
     const state = this.options.parse || hasFailed ? this.state() : (own.cache.decode(this.saved) as S);
     this.#unknown?.find(this.saved, state);
     return state;
@@ -865,21 +867,17 @@ export class Runner<S> {
   protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
     const known = own.cache.encode(turn.checkedState);
     const state = this.#unknown?.add(known, turn.checkedState) ?? known;
-    const before = this.voter?.saved ?? this.saved;
-    // The repeat after a conflict may pass a save that it has made before. That save must not forget the commits ahead.
-    const isReplayed =
-      this.conflicts.hasOccurred && this.commits.hasSkipped && turn.consumed.length === 0 && isSame(state, before);
-    const endsStep = turn.savesProgress && !isReplayed;
+    const save = { before: this.voter?.saved ?? this.saved, after: state, hasConsumed: turn.consumed.length > 0 };
+    const endsStep = turn.savesProgress && !this.history.conflicts.isReplayed(save);
     await turn.carry((messages) =>
       turn.output.commit((streamed) =>
         this.write(own, { ...state, ...messages, endsStep, labels: { ...turn.labels, ...labels, ...streamed } }),
       ),
     );
     this.saved = state;
-    this.conflicts.saved(before, state);
     if (endsStep) {
       turn.attempt.saved();
-      this.commits.saved(this.conflicts.hasOccurred);
+      this.history.conflicts.saved(save);
     }
     if (this.voter) this.voter.saved = state;
     this.#pause = minBackoff;

@@ -18,6 +18,7 @@ import { answers, type Message } from "../store/message.js";
 import { follow, unlessAborted } from "../tasks/waits.js";
 import { claimDue, type DueOptions, type Grant, type Slot } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
+import type { Conflicts } from "./conflicts.js";
 import { FullInboxes, InboxStillFull } from "./full-inbox.js";
 import { StepConflict } from "./overlap.js";
 import { maxConsumed } from "./question.js";
@@ -69,6 +70,7 @@ export interface ServeOptions<S>
 const minDelay = 500; // ms before a step is retried
 const maxDelay = 60_000;
 const timeSlice = 1000; // ms after which a claim starts no further step, so that a busy agent does not starve the others
+const maxConflicted = 1000; // agents whose conflicts a worker remembers between two claims
 const listenLabel = "hawser.listen";
 const keptLabels = [queueLabel, "hawser.topic", listenLabel, "hawser.limit", "hawser.concurrency", "hawser.rate"];
 /**
@@ -116,9 +118,10 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
     return Math.max(graceEnd - performance.now(), 0);
   };
   const inboxes = new FullInboxes(prefix, () => (signal?.aborted ? graceLeft() : Number.POSITIVE_INFINITY), log);
+  const worker = { inboxes, conflicted: new Map() };
   const handle: DueOptions["handle"] = (grant, slot) => {
     logged = "";
-    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, slot, inboxes).serve();
+    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, slot, worker).serve();
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
@@ -214,6 +217,13 @@ class DueAgent extends Owned {
   }
 }
 
+/** The data that the claims of one call of `serve` share. */
+interface Worker {
+  inboxes: FullInboxes;
+  /** The conflicts of the steps that have given up their claim, by agent, oldest first. `step` identifies the step. */
+  conflicted: Map<string, { step: string; conflicts: Conflicts }>;
+}
+
 /** Runs steps under one claim from the queue. */
 class DueRunner<S> extends Runner<S> {
   readonly #own: DueAgent;
@@ -228,13 +238,13 @@ class DueRunner<S> extends Runner<S> {
   #isMessageUnfinished = false;
   #retries = 0;
   readonly #slot: Slot;
-  readonly #inboxes: FullInboxes;
+  readonly #worker: Worker;
   /** The last wake time that a step has handled under this claim. */
   #handled = Number.NEGATIVE_INFINITY;
   /** No message that `unread` lacks is older than this time. */
   #readUntil: number;
 
-  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>, slot: Slot, inboxes: FullInboxes) {
+  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>, slot: Slot, worker: Worker) {
     super(own, () => {}, options);
     const { labels } = grant.version;
     this.#own = own;
@@ -244,7 +254,7 @@ class DueRunner<S> extends Runner<S> {
     this.#savedLabels = labels;
     this.#readLabels();
     this.#slot = slot;
-    this.#inboxes = inboxes;
+    this.#worker = worker;
     // Such a grant shows that the inbox was empty after the wake time.
     const isEmpty = grant.reason === "wake" && !(grant.failures || grant.hasMoreMessages || this.#isUnfinished);
     this.#readUntil = (isEmpty ? this.#wake : null) ?? Number.NEGATIVE_INFINITY;
@@ -278,6 +288,7 @@ class DueRunner<S> extends Runner<S> {
         own.signal,
       );
     } catch (error) {
+      this.#rememberConflicts();
       if (own.signal.aborted) return undefined;
       if (error instanceof InboxStillFull) {
         this.#grant.isBlameless = true;
@@ -291,6 +302,27 @@ class DueRunner<S> extends Runner<S> {
       if (reason === "vote") this.#grant.voteFailure = failureText(error);
       return delay;
     }
+  }
+
+  /** Identifies the agent's next step. It changes with a save, and if an operator drops the first message. */
+  get #stepId(): string {
+    return `${this.#own.lastSave} ${this.#own.firstUnread?.number}`;
+  }
+
+  /** Keeps the step's conflicts for the agent's next claim in this worker, whose attempt must not pay again either. */
+  #rememberConflicts(): void {
+    const { conflicts } = this.history;
+    const { conflicted } = this.#worker;
+    if (!conflicts.hasOccurred) return;
+    conflicted.set(this.#own.name, { step: this.#stepId, conflicts });
+    const [oldest = ""] = conflicted.keys();
+    if (conflicted.size > maxConflicted) conflicted.delete(oldest);
+  }
+
+  #recallConflicts(): void {
+    const earlier = this.#worker.conflicted.get(this.#own.name);
+    this.#worker.conflicted.delete(this.#own.name);
+    if (earlier?.step === this.#stepId) this.history.conflicts = earlier.conflicts;
   }
 
   /** Runs one round of votes, and no step. */
@@ -321,7 +353,7 @@ class DueRunner<S> extends Runner<S> {
     if (saving.send.length === 0) return super.write(own, saving);
     const impatient = { ...saving, waitsForInbox: false };
     const recipients = saving.send.map(([to]) => own.db.nameOf(to));
-    return this.#inboxes.save({ own, slot: this.#slot, recipients, attempt: () => super.write(own, impatient) });
+    return this.#worker.inboxes.save({ own, slot: this.#slot, recipients, attempt: () => super.write(own, impatient) });
   }
 
   async #work(): Promise<number | undefined> {
@@ -335,12 +367,16 @@ class DueRunner<S> extends Runner<S> {
     this.#keepInVotes(version.labels);
     this.voter?.start({ isServed: true });
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
-    for (const end = clock() + timeSlice; this.conflicts.hasOccurred || (!this.options.signal?.aborted && clock() < end);) {
+    this.#recallConflicts();
+    for (
+      const end = clock() + timeSlice;
+      this.history.conflicts.hasOccurred || (!this.options.signal?.aborted && clock() < end);
+    ) {
       const woke = await this.#isWakeNext();
       const first = this.#firstMessage()?.number ?? 0;
       if (!(woke || first || this.#isUnfinished)) return this.#dropAnswers();
       if ((await this.#takeTurn(woke, woke || this.#isUnfinished ? 0 : first)) === done) break;
-      if (this.#retries === 0 || this.conflicts.hasOccurred) continue;
+      if (this.#retries === 0 || this.history.conflicts.hasOccurred) continue;
       this.warn(`the step did not receive message ${first}, and will run again later`);
       return Math.min(retryDelay(this.#retries - 1), (this.#wake ?? Number.POSITIVE_INFINITY) - clock());
     }
@@ -386,7 +422,7 @@ class DueRunner<S> extends Runner<S> {
       const labels = { [unfinishedLabel]: String(pending ?? "none"), ...(!woke && { [unfinishedMessageLabel]: "true" }) };
       return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), ...labels });
     };
-    const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn, this.commits);
+    const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn, this.history);
     turn.isServed = true;
     turn.output.dropsIfFull = true;
     turn.questions.beginWait = this.#slot.beginWait;
@@ -418,7 +454,7 @@ class DueRunner<S> extends Runner<S> {
       await turn.output.reset();
       const conflict = this.voter?.conflict;
       if (!conflict) throw error;
-      if (!this.conflicts.record(conflict, turn.attempt)) throw conflict;
+      if (!this.history.conflicts.record(conflict, turn.attempt.hasCommitted)) throw conflict;
       this.#handled = handledBefore;
       this.#readLabels(); // the step may have saved in its middle
       return undefined;
@@ -432,7 +468,7 @@ class DueRunner<S> extends Runner<S> {
     const isIgnored = cause > 0 && cause === own.firstUnread?.number && !turn.consumed.some(({ number }) => number === cause);
     const retries = isIgnored ? this.#retries + 1 : 0;
     await this.save(own, turn, { ...this.#labels(wake, retries), ...(isLast && { [finished]: "true" }) });
-    this.commits.warnOfSkipped();
+    this.history.commits.warnOfSkipped();
     this.#readLabels();
     return isLast ? done : undefined;
   }

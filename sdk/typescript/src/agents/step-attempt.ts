@@ -11,10 +11,10 @@ import type { Owned } from "../store/agent.js";
 import type { Message } from "../store/message.js";
 import type { EffectStream, TurnStream } from "../store/turn-stream.js";
 import type { Connection } from "../transport/connection.js";
+import type { Conflicts, StepCall } from "./conflicts.js";
 import { Occurrences } from "./occurrences.js";
-import type { StepConflict } from "./overlap.js";
 import type { StepCommits } from "./step-commits.js";
-import { type Commit, clusterStatus, type Initiator, type TxnCall } from "./transact.js";
+import { type Committed, clusterStatus, type Initiator, type TxnCall } from "./transact.js";
 import type { Voter } from "./votes.js";
 
 /** The attempt in which the caller runs. It is undefined in a runtime without `node:async_hooks`. */
@@ -40,12 +40,19 @@ interface StepTurn {
   checkConflict(): void;
 }
 
+/** The knowledge that the attempts of a step share. */
+export interface StepHistory {
+  commits: StepCommits;
+  conflicts: Conflicts;
+}
+
 /** One attempt of a step. */
 export class StepAttempt implements Initiator {
   status: "running" | "returned" | "failed" = "running";
   readonly commits: StepCommits;
-  /** The ids of the transactions that this attempt has committed, without those that it got as repeated. */
-  readonly made = new Set<string>();
+  /** Whether this attempt has made a new commit. */
+  hasCommitted = false;
+  readonly #conflicts: Conflicts;
   readonly #turn: StepTurn;
   readonly #ensureVersion: () => Promise<void>;
   /** The numbers of the transactions since the last save, apart from those in effects. */
@@ -55,9 +62,10 @@ export class StepAttempt implements Initiator {
   readonly #saves = new Set<Promise<unknown>>();
 
   /** `ensureVersion` saves the agent's first version, if it has none. */
-  constructor(turn: StepTurn, commits: StepCommits, ensureVersion: () => Promise<void>) {
+  constructor(turn: StepTurn, { commits, conflicts }: StepHistory, ensureVersion: () => Promise<void>) {
     this.#turn = turn;
     this.commits = commits;
+    this.#conflicts = conflicts;
     this.#ensureVersion = ensureVersion;
   }
 
@@ -69,6 +77,7 @@ export class StepAttempt implements Initiator {
   /** Calls the step's function. */
   async run<T>(step: () => Promise<T> | T): Promise<T> {
     this.commits.beginAttempt();
+    this.#conflicts.beginAttempt();
     try {
       const result = await (current ? current.run(this, step) : step());
       this.status = "returned";
@@ -95,33 +104,34 @@ export class StepAttempt implements Initiator {
   /** Records that a save has made the node forget the step's commits. */
   saved(): void {
     this.#occurrences = new Occurrences();
-  }
-
-  /** Reports whether a conflict is with a new commit of this attempt, although the attempt has skipped an earlier commit. */
-  isDiverging({ txn }: StepConflict): boolean {
-    return this.made.has(txn) && this.commits.hasSkipped;
+    this.commits.saved();
   }
 
   /** Runs a transaction that the step has begun. */
-  transact(call: TxnCall): Promise<Commit> {
+  transact(call: TxnCall): Promise<Committed> {
     return this.afterSaves(async () => {
       if (this.status === "returned") return call.send();
       const { agent, voter, output } = this.#turn;
       const effect = output.effect();
       this.#turn.checkConflict();
-      const sent = call.id ? this.commits.recording(call.id, call.send) : this.#sendOnce(call, effect);
+      const sent = call.id ? this.#sendWithId(call, call.id, effect) : this.#sendOnce(call, effect);
       if (!call.id) this.commits.track(sent, agent.signal);
       if (call.db.namespace === agent.db.namespace && call.participants.some((each) => each.agent === agent.name))
         voter?.expectRequest(sent);
       const commit = await sent;
-      if (!commit.repeated) this.made.add(commit.txn);
-      if (!effect && this.status === "running") this.commits.reach(commit.txn); // a repeat skips a finished effect
+      if (!commit.repeated) this.hasCommitted = true;
       return commit;
     });
   }
 
+  #sendWithId(call: TxnCall, id: string, effect: EffectStream | undefined): Promise<Committed> {
+    const send = () => this.commits.recording(id, call.send);
+    return effect || this.status === "failed" ? send() : this.#conflicts.guard(describe(call), send);
+  }
+
   /** Sends a transaction with its identity. */
-  async #sendOnce({ db, participants, send }: TxnCall, effect: EffectStream | undefined): Promise<Commit> {
+  async #sendOnce(call: TxnCall, effect: EffectStream | undefined): Promise<Committed> {
+    const { db, send } = call;
     const own = this.#turn.agent;
     const hasFailed = this.status === "failed";
     const scope = effect ? this.#scopeOf(effect) : `messages/${this.#turn.consumed.map(({ number }) => number).join(",")}`;
@@ -135,11 +145,14 @@ export class StepAttempt implements Initiator {
       );
     }
     await this.#ensureVersion();
-    const payloads = participants.map((each) => JSON.stringify(each)).sort();
-    const [occurrence, free] = occurrences.take(JSON.stringify([scope, db.namespace, payloads]));
+    const described = describe(call);
+    const [occurrence, free] = occurrences.take(JSON.stringify([scope, described.payloads]));
     const namespace = db.namespace === own.db.namespace ? undefined : own.db.namespace;
+    const step = { namespace, agent: own.name, fence: own.hold.fence, after: own.head, scope, occurrence };
     try {
-      return await send({ namespace, agent: own.name, fence: own.hold.fence, after: own.head, scope, occurrence });
+      if (effect) return await send(step); // a repeat skips a finished effect, and need not reach its commits
+      const identity = JSON.stringify([scope, described.payloads, occurrence]);
+      return await this.#conflicts.guard({ ...described, identity }, () => send(step));
     } catch (error) {
       free(); // the program's own retry then finds a commit whose response was lost
       throw error;
@@ -151,6 +164,13 @@ export class StepAttempt implements Initiator {
     const isOwn = agent.name === own.name && agent.db.namespace === own.db.namespace;
     return isOwn ? `effect/${id}` : `effect-of/${JSON.stringify([agent.db.namespace, agent.name, id])}`;
   }
+}
+
+/** Describes a transaction independently of the order of its participants. */
+function describe({ db, id, participants }: TxnCall): StepCall {
+  const sorted = participants.toSorted((a, b) => (a.agent < b.agent ? -1 : 1));
+  const agents = JSON.stringify([db.namespace, sorted.map(({ agent }) => agent)]);
+  return { id, identity: undefined, agents, payloads: JSON.stringify([db.namespace, sorted]) };
 }
 
 /** Reports whether a client belongs to the same cluster as the client `known`, which has had a response. */

@@ -16,8 +16,6 @@ export class StepCommits {
   readonly #unsaved = new Map<string, string>();
   /** The transactions with an id of earlier attempts that the running attempt has not reached. */
   readonly #expected = new Map<string, string>();
-  /** The ids of all commits since the last save, and whether the running attempt has reached each. */
-  readonly #reached = new Map<string, boolean>();
   /** The step's transactions in flight, also those of earlier attempts. These promises never reject. */
   readonly #pending = new Set<Promise<unknown>>();
 
@@ -29,23 +27,11 @@ export class StepCommits {
   beginAttempt(): void {
     for (const [txn, hazard] of this.#unsaved) this.#expected.set(txn, hazard);
     this.#unsaved.clear();
-    for (const txn of this.#reached.keys()) this.#reached.set(txn, false);
   }
 
-  /** Records that a repeat would start after the transactions of the running attempt. `keepsSkipped` leaves `hasSkipped` unchanged. */
-  saved(keepsSkipped: boolean): void {
+  /** Records that a repeat would start after the transactions of the running attempt. */
+  saved(): void {
     this.#unsaved.clear();
-    for (const [txn, isReached] of this.#reached) if (isReached || !keepsSkipped) this.#reached.delete(txn);
-  }
-
-  /** Records that the running attempt has made a commit, or has got it again. */
-  reach(txn: string): void {
-    if (this.#reached.has(txn) || this.#reached.size < maxCommits) this.#reached.set(txn, true);
-  }
-
-  /** Whether an earlier attempt has made a commit that the running attempt has not reached. */
-  get hasSkipped(): boolean {
-    return [...this.#reached.values()].includes(false);
   }
 
   /** Makes the step's next save wait for a call, unless the signal aborts first. */

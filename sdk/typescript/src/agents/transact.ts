@@ -63,11 +63,6 @@ export type NewVersions = Record<string, number> & Repeatable;
 /** The result of a transaction whose id may be `undefined`. */
 export type TransactResult<Id> = Id extends string ? Committed : NewVersions;
 
-/** @internal A commit, with the id of its transaction. */
-export interface Commit extends Committed {
-  txn: string;
-}
-
 /** @internal The field `step` of a transaction's request. */
 export interface StepIdentity {
   namespace: string | undefined;
@@ -85,14 +80,14 @@ export interface TxnCall {
   /** The id that the program has chosen, if any. */
   id: string | undefined;
   /** Begins the transaction, and waits for its decision. */
-  send(step?: StepIdentity): Promise<Commit>;
+  send(step?: StepIdentity): Promise<Committed>;
 }
 
 /** @internal The step that calls `transact`. */
 export interface Initiator {
   /** If set, it must be called when the transaction turns out to need a wait: see `Agent.beginWait`. */
   readonly beginWait: (() => () => void) | undefined;
-  transact(call: TxnCall): Promise<Commit>;
+  transact(call: TxnCall): Promise<Committed>;
 }
 
 /** A transaction as it is sent, apart from its deadline. */
@@ -162,7 +157,7 @@ export async function transact(
 }
 
 /** Sends a transaction as soon as its id is free, and waits for its decision. */
-async function commit(db: Connection, request: Request, signal: AbortSignal | undefined): Promise<Commit> {
+async function commit(db: Connection, request: Request, signal: AbortSignal | undefined): Promise<Committed> {
   const { id: onceId, timeout } = request;
   for (;;) {
     try {
@@ -195,7 +190,7 @@ export async function clusterStatus(db: Connection): Promise<{ machine_time: str
 }
 
 /** Sends a transaction with a new deadline, and waits for its decision. */
-async function attempt(db: Connection, request: Request): Promise<Commit> {
+async function attempt(db: Connection, request: Request): Promise<Committed> {
   const { participants, timeout, step, id = random(16) } = request;
   const once = request.id !== undefined;
   const { machine_time, feature_level = 0 } = await clusterStatus(db);
@@ -206,7 +201,7 @@ async function attempt(db: Connection, request: Request): Promise<Commit> {
     const versions = Object.fromEntries(decided.participants.map(({ agent, version = 0 }) => [agent, version]));
     // After a lost response, the node marks this call's own commit as a repeat.
     const repeated = once ? decided.repeated === true && decided.deadline_at !== deadline : decided.txn !== id;
-    return { txn: decided.txn, versions, repeated };
+    return { versions, repeated };
   } catch (error) {
     if (!(error instanceof HawserError)) throw error;
     const { code, detail } = error;
