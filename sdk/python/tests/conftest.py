@@ -12,6 +12,7 @@ import pytest
 from leases import long_leases  # noqa: F401  # a fixture
 from outside import outside  # noqa: F401  # a fixture
 from runs import db, each_format, format_3, unrestored_db  # noqa: F401  # fixtures
+from wallets import shop  # noqa: F401  # a fixture
 
 from hawserdb import Agent, testing
 

@@ -13,9 +13,10 @@ from typing import Any
 
 import pytest
 
-from hawserdb import Agent, AsyncHawser, AsyncTurn, Conflict, Done, Turn, TxnRequest, testing
+from hawserdb import Agent, AsyncHawser, Conflict, Done, Turn, TxnRequest, testing
 from hawserdb._agents.changed_fields import ChangedFields
-from hawserdb._store.hazards import CHANGED_AGAIN, SCHEMA_DROPPED, SKIPPED
+from hawserdb._agents.parts import path_of
+from hawserdb._store.hazards import SCHEMA_DROPPED
 
 LONG = 120  # seconds; a timeout that must not expire on a busy machine
 Logged = Callable[[], list[str]]
@@ -23,27 +24,38 @@ Logged = Callable[[], list[str]]
 
 @pytest.fixture
 def logged(caplog: pytest.LogCaptureFixture) -> Logged:
-    hazards = (CHANGED_AGAIN, SCHEMA_DROPPED, SKIPPED)
-    return lambda: [hazard for line in caplog.messages for hazard in hazards if hazard in line]
+    return lambda: [SCHEMA_DROPPED for line in caplog.messages if SCHEMA_DROPPED in line]
 
 
-@pytest.mark.parametrize("is_batch", [False, True])
-def test_a_claim_that_skips_versions_warns_once(
-    hawser: testing.Server, agent: Agent, logged: Logged, is_batch: bool
+@pytest.mark.parametrize("exists", [False, True])
+def test_a_claim_does_not_hide_another_writers_save(
+    hawser: testing.Server, agent: Agent, exists: bool
 ) -> None:
-    agent.load(default=None)
-    hawser.agent(agent.name).save(1)
-    for _ in range(2):
-        with agent.claim(ttl=30) as own:
-            _ = hawser.save_all({own: 2}) if is_batch else own.save(2)
-        assert logged() == [SKIPPED]
-        with hawser.agent(agent.name).claim(ttl=30) as other:
-            other.save(3)
+    first = agent.save(0) if exists else agent.load(default=None)
+    deposit = hawser.agent(agent.name).save(1, overwrite=True)
+    writes: list[Callable[[Agent], object]] = [
+        lambda own: own.save(2),
+        lambda own: hawser.save_all({own: 2}),
+        lambda own: own.rollback((first or deposit).number),
+        Agent.delete,
+    ]
+    for write in writes:
+        with agent.claim(ttl=30) as own, pytest.raises(Conflict) as conflict:
+            write(own)
+        assert (conflict.value.head, conflict.value.version) == (deposit.number, deposit)
+    with agent.claim(ttl=30) as own:
+        assert own.save(2, overwrite=True).parent == deposit.number
 
 
-def test_a_claim_with_a_current_state_is_silent(
-    hawser: testing.Server, agent: Agent, logged: Logged
-) -> None:
+def test_a_claim_of_a_deleted_agent_can_create_it(hawser: testing.Server, agent: Agent) -> None:
+    agent.save(0)
+    agent.delete()
+    with agent.claim(ttl=30) as own:
+        own.save(1)
+    assert hawser.agent(agent.name).load() == 1
+
+
+def test_a_claim_with_a_current_state_can_save(hawser: testing.Server, agent: Agent) -> None:
     agent.save(0)
     for load in (Agent.load, lambda own: own.load(version=own.head), lambda _: agent.load()):
         with hawser.agent(agent.name).claim(ttl=30) as other:
@@ -52,10 +64,10 @@ def test_a_claim_with_a_current_state_is_silent(
             own.save(load(own))
         with agent.claim(ttl=30) as own:
             own.save(2)
-    assert logged() == []
+        assert hawser.agent(agent.name).load() == 2
 
 
-def test_an_async_save_warns(hawser: testing.Server, agent: Agent, logged: Logged) -> None:
+def test_a_stale_async_save_conflicts(hawser: testing.Server, agent: Agent) -> None:
     async def repair() -> None:
         async with AsyncHawser(hawser.url) as db:
             handle = db.agent(agent.name)
@@ -65,8 +77,8 @@ def test_an_async_save_warns(hawser: testing.Server, agent: Agent, logged: Logge
                 await own.save(state)
 
     agent.save(1, schema="cents")
-    asyncio.run(repair())
-    assert logged() == [SKIPPED, SCHEMA_DROPPED]
+    with pytest.raises(Conflict):
+        asyncio.run(repair())
 
 
 def test_a_dropped_schema_warns_once(hawser: testing.Server, agent: Agent, logged: Logged) -> None:
@@ -81,37 +93,16 @@ def deposit(state: Any, request: TxnRequest) -> None:
     state["credits"] += request.json()
 
 
-@pytest.mark.parametrize(("field", "expected"), [("credits", [CHANGED_AGAIN]), ("seen", [])])
-def test_a_value_kept_across_a_wait(
-    hawser: testing.Server, agent: Agent, logged: Logged, field: str, expected: list[str]
-) -> None:
+def test_a_commit_does_not_let_a_stale_save_succeed(hawser: testing.Server, agent: Agent) -> None:
     def step(turn: Turn[Any]) -> None:
-        kept = turn.state["credits"]
-        turn.wait(lambda: hawser.transact({agent.name: 30}, timeout=LONG))
-        turn.state[field] = kept + 1
-        turn.transact({agent.name: 5}, timeout=LONG)  # this must not hide the change
+        loaded = turn.agent.load()
+        turn.transact({agent.name: 30}, timeout=LONG)
+        with pytest.raises(Conflict):
+            turn.agent.save(loaded)
         raise Done
 
-    hawser.run(agent.name, step, start={"credits": 100}, prepare=deposit, ttl=30)
-    assert logged() == expected
-
-
-@pytest.mark.parametrize("reads_first", [False, True])
-def test_only_a_step_that_read_before_its_wait_warns(
-    hawser: testing.Server, agent: Agent, logged: Logged, reads_first: bool
-) -> None:
-    async def step(turn: AsyncTurn[Any]) -> None:
-        kept = turn.state["credits"] if reads_first else None
-        await turn.transact({agent.name: 30}, timeout=LONG)
-        turn.state["credits"] = (kept or turn.state["credits"]) + 1
-        raise Done
-
-    async def run() -> None:
-        async with AsyncHawser(hawser.url) as db:
-            await db.run(agent.name, step, start={"credits": 100}, prepare=deposit, ttl=30)
-
-    asyncio.run(run())
-    assert logged() == [CHANGED_AGAIN] * reads_first
+    state = hawser.run(agent.name, step, start={"credits": 100}, prepare=deposit, ttl=30)
+    assert state == {"credits": 130}
 
 
 @pytest.mark.parametrize(
@@ -121,7 +112,8 @@ def test_only_a_step_that_read_before_its_wait_warns(
         ([[1], [1, 2]], [1, 2, 3], None),
         ([[1], [1, 2]], [1, 3], "/1"),
         ([{"a": 1}, {}], {"a": 1}, "/a"),
-        ([{}, {"a": {"b": 1}}], {}, "/a/b"),
+        ([{}, {"a": {"b": 1}}], {"a": {}}, "/a/b"),
+        ([{}, {"a": []}], {}, "/a"),
         ([{"a": 1}, {"a": 2}, {"a": [3]}], {"a": [3, 4]}, None),
     ],
 )
@@ -129,7 +121,8 @@ def test_changed_fields(states: list[Any], now: Any, path: str | None) -> None:
     fields = ChangedFields()
     for before, after in itertools.pairwise(states):
         fields.add(before, after)
-    assert fields.changed_in(now) == path
+    keys = fields.changed_in(now)
+    assert (None if keys is None else path_of(keys)) == path
 
 
 def test_a_block_changes_only_what_it_changed(

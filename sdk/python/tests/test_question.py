@@ -180,36 +180,31 @@ def test_coroutines_ask(hawser: testing.Server, agent: Agent) -> None:
     asyncio.run(run())
 
 
-@pytest.mark.parametrize(("texts", "warnings"), [(("a", "a", "a"), 1), (("a", "b"), 0)])
-def test_equal_questions_in_flight_cause_one_warning(
-    hawser: testing.Server,
-    agent: Agent,
-    caplog: pytest.LogCaptureFixture,
-    texts: tuple[str, ...],
-    warnings: int,
-) -> None:
-    """The calls are cancelled and repeated, which causes no warning by itself."""
+def test_each_call_asks_its_own_question(hawser: testing.Server, agent: Agent) -> None:
+    """Calls that are cancelled, time out or are repeated resume their questions, in order."""
     manager = hawser.agent(agent.name + "/manager")
-    manager.save({})
-
-    def count() -> int:
-        return caplog.text.count("one answer counts for both")
-
-    def are_sent() -> bool:
-        return len(manager._inbox(0, 0)) == len(set(texts)) and count() >= warnings
+    manager.save({"answered": 0})
+    attempts = []
 
     async def step(turn: Any) -> None:
-        calls = [asyncio.create_task(turn.ask(manager.name, text)) for text in texts]
-        await asyncio.to_thread(until, are_sent)
-        for call in calls:
-            call.cancel()
-        await asyncio.wait(calls)
-        await asyncio.gather(*(turn.ask(manager.name, text, timeout=0) for text in texts))
-        raise Done
+        def ask(timeout: float | None) -> Any:
+            return asyncio.gather(*(turn.ask(manager.name, "?", timeout=timeout) for _ in range(2)))
+
+        if not attempts:
+            calls = ask(None)
+            await asyncio.to_thread(until, lambda: len(manager._inbox(0, 0)) == 2)
+            calls.cancel()
+            await asyncio.gather(calls, return_exceptions=True)
+            assert await ask(0) == [None, None]
+            assert len(manager._inbox(0, 0)) == 2
+            await asyncio.to_thread(hawser.run, manager.name, answer_one, start={})
+        attempts.append([answer.json() for answer in await ask(None)])
+        raise ConnectionError if len(attempts) == 1 else Done
 
     async def run() -> None:
         async with AsyncHawser(hawser.url) as client:
             await client.run(agent.name, step, start={})
 
     asyncio.run(run())
-    assert count() == warnings
+    assert sorted(attempts[0]) == ["1: ?", "2: ?"]
+    assert attempts[1] == attempts[0]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import dataclasses
 import datetime
 import inspect
@@ -252,7 +253,8 @@ def test_a_served_agent_votes_between_the_steps_of_one_claim(hawser, agent, monk
     def step(turn):
         turn.state.append(turn.receive().json())
         if not calls:
-            calls.append(in_thread(transact, hawser, [account]))
+            outside = contextvars.Context()  # the save would wait for the step's own transaction
+            calls.append(outside.run(in_thread, transact, hawser, [account]))
             until(lambda: hawser.call("GET", "votes/" + account.name).json().get("turn"))
 
     account.send("first")

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import copy
 import dataclasses
 import json
 import pathlib
+import random
 import secrets
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -21,7 +23,7 @@ from leases import end_lease
 from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, TxnRequest
-from hawserdb._agents.parts import parts_of, patch
+from hawserdb._agents.parts import origins_of, parts_of, patch
 from hawserdb._leases.lease import renew
 
 LONG = 120  # seconds; a timeout that must not expire on a busy machine
@@ -81,27 +83,121 @@ def owner_of(hawser: Hawser, name: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("case", TABLE["cases"], ids=lambda case: case["name"])
-def test_a_held_reference_is_saved_or_reported(hawser, agent, txn, caplog, case):
+def test_a_held_reference_is_saved_or_the_step_is_repeated(hawser, agent, caplog, case):
+    attempts = []
+
     def commit():
-        for number, change in enumerate(case["commits"], 1):
-            hawser.transact({agent.name: change}, id=f"{txn}-{number}", timeout=LONG)
+        for change in case["commits"]:
+            hawser.transact({agent.name: change}, timeout=LONG)
 
     def step(turn):
-        mark = hold(turn.state, case["holds"])
-        turn.wait(commit)
-        assert turn.state  # without this access, run would repeat a step that overwrites a number
-        mark()
+        attempts.append(None)
+        if len(attempts) == 1:
+            mark = hold(turn.state, case["holds"])
+            turn.wait(commit)
+            mark()
         raise Done
 
+    caplog.set_level("INFO", "hawserdb")
     desk = hawser.run(agent.name, step, **OPTIONS)
     want = case["want"]
     jobs = [*desk["invoices"].values(), *desk["jobs"], desk["current"]]
     assert [job["id"] for job in jobs if job["done"] or job["tags"]] == want["marked"]
-    warnings = [line for line in caplog.messages if "(transaction " in line]
-    assert len(warnings) == ("warning" in want)
-    for line in warnings:
-        assert want["warning"] in line
-        assert f"(transaction {txn}-{want['commit']}, field {want['field']!r})" in line
+    assert len(attempts) == 1 + ("conflict" in want)
+    if "conflict" in want:
+        assert repr(want["conflict"]) in caplog.text
+
+
+def commit_to(state, prepare):
+    """Return a step's state after a commit, as the runner patches it."""
+    voted = json.loads(json.dumps(state))
+    before = parts_of(voted)
+    voted = prepare(voted) or voted
+    return patch(state, json.loads(json.dumps(voted)), origins_of(voted, before))
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_reference_ends_where_prepare_would_have_put_it(seed):
+    def containers(state):
+        return [part.value for part in parts_of(state).values()]
+
+    def change(state, rng):
+        """Add, remove or move items. Equal records are common."""
+        for _ in range(4):
+            source = rng.choice(containers(state))
+            item = rng.choice([1, {"n": 1}, [], {"n": 1, "tags": []}])
+            if source and rng.random() < 0.6:
+                item = source.pop(rng.choice([*source]) if isinstance(source, dict) else 0)
+            target = rng.choice(containers(state))
+            if isinstance(target, dict):
+                target[rng.choice("abn")] = item
+            else:
+                target.insert(rng.randint(0, len(target)), item)
+
+    def places(held, state):
+        parts = parts_of(state)
+        return [parts[id(part)].keys if id(part) in parts else None for part in held]
+
+    for case in range(100 * seed, 100 * seed + 100):
+        state = {"a": [{"n": 1}, {"n": 1}, {"n": 2, "tags": []}], "b": {"n": 1}}
+        model = copy.deepcopy(state)
+        held, held_in_model = containers(state), containers(model)
+        change(model, random.Random(case))
+        state = commit_to(state, lambda voted, case=case: change(voted, random.Random(case)))
+        assert state == model, f"case {case}"
+        assert places(held, state) == places(held_in_model, model), f"case {case}"
+
+
+def test_a_deep_copy_keeps_only_unchanged_items():
+    state = {"log": [], "current": {"id": "a", "tags": {}}}
+    held = [state["log"], state["current"], state["current"]["tags"]]
+    commit_to(state, lambda _: {"log": [], "current": {"id": "b", "tags": {}}})
+    assert [id(part) in parts_of(state) for part in held] == [True, False, False]
+
+
+class Queue(pydantic.BaseModel):
+    jobs: list[dict[str, Any]]
+
+    @pydantic.field_validator("jobs")
+    @classmethod
+    def sort(cls, jobs: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        return sorted(jobs, key=lambda job: job["id"])
+
+
+def test_a_validator_that_sorts_does_not_misdirect_a_reference(hawser, agent):
+    def step(turn):
+        job = turn.state.jobs[-1]
+        turn.transact({agent.name: "a"}, timeout=LONG)
+        job["done"] = True
+        raise Done
+
+    def prepare(queue, request):
+        queue.jobs.append({"id": request.json()})
+
+    queue = hawser.run(agent.name, step, start=Queue(jobs=[{"id": "b"}]), prepare=prepare, ttl=30)
+    assert queue.jobs == [{"id": "a"}, {"id": "b", "done": True}]
+
+
+def test_an_overwrite_in_a_moved_record_is_a_conflict(hawser, agent):
+    """No path changes: the second job has the new amount before and after the commit."""
+
+    def prepare(jobs, _):
+        jobs[0]["amount"] = 2
+        jobs.reverse()
+
+    def step(turn):
+        job = next(job for job in turn.state if job["id"] == "a")
+        amount = job["amount"]
+        turn.transact({agent.name: "raise"}, timeout=LONG)
+        job["amount"] = amount + 10
+        raise Done
+
+    start = [{"id": "a", "amount": 1}, {"id": "b", "amount": 2}]
+    assert hawser.run(agent.name, step, start=start, prepare=prepare, ttl=30)[1]["amount"] == 12
+
+
+def unmoved(state):
+    return origins_of(state, parts_of(state))
 
 
 @dataclasses.dataclass
@@ -112,7 +208,7 @@ class Job:
 def test_a_patch_keeps_unchanged_parts_of_any_type():
     old = {"n": 1, "set": {1}, "counter": collections.Counter("a"), "jobs": [Job("a")]}
     held = [old["set"], old["counter"], old["jobs"][0]]
-    patch(old, {"n": 2, "set": {1}, "counter": {"a": 1}, "jobs": [{"name": "a"}]}, parts_of(old))
+    patch(old, {"n": 2, "set": {1}, "counter": {"a": 1}, "jobs": [{"name": "a"}]}, unmoved(old))
     assert old["n"] == 2
     assert set(map(id, held)) <= parts_of(old).keys()
 
@@ -133,7 +229,7 @@ class Bill:
 )
 def test_a_patch_applies_a_change_that_equality_ignores(old, new):
     state = [old]
-    assert repr(patch(state, [new], parts_of(state))) == repr([new])
+    assert repr(patch(state, [new], unmoved(state))) == repr([new])
 
 
 def test_a_patch_applies_the_extra_fields_of_a_model():
@@ -141,7 +237,7 @@ def test_a_patch_applies_the_extra_fields_of_a_model():
         credits: int
 
     old = Wallet(credits=100, coupon="a")
-    patch(old, Wallet(credits=70, receipt="b"), parts_of(old))
+    patch(old, Wallet(credits=70, receipt="b"), unmoved(old))
     assert old.model_dump() == {"credits": 70, "receipt": "b"}
 
 
@@ -149,7 +245,8 @@ def test_a_patch_changes_one_place_of_a_shared_part():
     job = {"id": "a"}
     old = {"jobs": [job], "current": job}
     new = {"jobs": [{"id": "a"}], "current": {"id": "b"}}
-    assert patch(old, new, parts_of(old)) == new
+    origins = unmoved(new)
+    assert patch(old, new, origins) == new
 
 
 @pytest.mark.parametrize(

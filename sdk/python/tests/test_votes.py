@@ -142,10 +142,10 @@ def test_a_vote_saves_nothing_of_the_step_that_waits(hawser: testing.Server, age
         raise Done
 
     assert hawser.run(agent.name, step, start={}, prepare=pay, ttl=30) == {
-        "credits": 30,
+        "credits": 40,
         "log": ["order", "answer"],
     }
-    assert seen == [{"credits": 90, "log": []}, {"credits": 80, "log": []}]
+    assert seen == [{"credits": 90, "log": []}] * 2
     assert (len(other._inbox(0, 0)), agent._inbox(0, 0)) == (1, [])
 
 
@@ -217,16 +217,17 @@ def test_a_question_is_not_asked_again_after_a_transaction(
 ) -> None:
     expert = hawser.agent(agent.name + "/expert")
     expert.save({})
+    amounts = iter([1, 2, 3])
 
     def step(turn: Turn[Any]) -> None:
         turn.ask(expert.name, "Why?", timeout=0)
-        turn.transact({agent.name: 1}, timeout=LONG)
+        turn.transact({agent.name: next(amounts)}, timeout=LONG)
         raise KeyError
 
     for _ in range(3):
         with pytest.raises(KeyError):
             hawser.run(agent.name, step, start={"credits": 0}, prepare=pay, ttl=30)
-    assert (len(expert._inbox(0, 0)), credits_of(hawser, agent.name)) == (1, [3])
+    assert (len(expert._inbox(0, 0)), credits_of(hawser, agent.name)) == (1, [6])
 
 
 @pytest.mark.parametrize("prepare", [pay, None])

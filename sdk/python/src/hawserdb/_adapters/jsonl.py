@@ -15,6 +15,7 @@ from .._base.errors import Conflict, Invalid, NotFound
 from .._codec import state as _state
 from .._store.agent import Agent, Unchanged
 from .._store.several import Saving, save_all
+from .._store.step import KEEP_COMMITS
 from .segment import is_saved_as, savable, segment_of, text_of
 
 CONTENT_TYPE = "application/jsonl"
@@ -83,6 +84,7 @@ def create_empty(agent: Agent, content_type: str, empty: bytes = b"") -> None:
         "If-None-Match": "*",
         "Hawser-Instance": agent._db.instance,
         **agent._fence(),
+        **KEEP_COMMITS,
     }
     agent._made(agent._db.call("PUT", "state/" + agent.name, headers=headers, body=empty))
 

@@ -6,69 +6,90 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
-from .._store.hazards import CHANGED_AGAIN
 from .changed_fields import ChangedFields
-from .parts import Part, parts_of
-from .step_warnings import LOST_WRITE, StepWarnings
+from .parts import ABSENT, Keys, Part, content_of, is_same, parts_of, path_of
 
-# The waits of one step whose replaced parts are watched. A step with more is a loop, which most
-# likely holds references from its start or from its latest iterations.
-MAX_WAITS = 32
-MAX_AUTHORS = 100_000  # paths
+# The replaced parts that one step watches. A step with more is a loop, which most likely holds
+# references from its start or from its latest iterations.
+MAX_WATCHED = 100_000
+
+
+class Clash(NamedTuple):
+    """A write of a step that conflicts with a commit."""
+
+    keys: Keys
+    text: str
 
 
 class Overlap:
     """Tracks the commits during the waits of one step. ``plain`` decodes to JSON values."""
 
-    def __init__(self, warnings: StepWarnings, plain: Callable[[bytes], Any]) -> None:
-        self._warnings = warnings
+    def __init__(self, plain: Callable[[bytes], Any]) -> None:
         self._plain = plain
         self._fields = ChangedFields()
-        self._authors: dict[str, str] = {}  # the last transaction that changed anything in a path
-        self._waits: list[list[tuple[Part, str]]] = []  # the replaced parts, and their transactions
+        # The keys that commits have changed in each kept part, which a path misses after a move.
+        self._kept: dict[int, tuple[Part, set[Any]]] = {}
+        self._replaced: list[Part] = []
 
-    def commit(self, txn: str, before: bytes, after: bytes) -> None:
-        """Record that a transaction has changed the state of the waiting step."""
-        if len(self._authors) > MAX_AUTHORS:
-            self._authors.clear()
-        changed = ChangedFields()
-        changed.add(self._plain(before), self._plain(after))
-        self._authors[""] = txn
-        for path in changed.paths():
-            self._authors.update(dict.fromkeys(_outward(path), txn))
+    def __bool__(self) -> bool:
+        return bool(self._fields or self._kept or self._replaced)
 
-    def resume(self, before: bytes, after: bytes, held: dict[int, Part], state: Any) -> None:
-        """Record the end of a wait. ``held`` has the parts from before it."""
-        self._check_fields(before)
+    def watch_replaced(self, held: dict[int, Part], reached: dict[int, Part]) -> None:
+        """Record the parts that have lost a place. The arguments surround a wait."""
+        self._replaced += [part for part in held.values() if _has_lost_place(part, reached)]
+        excess = len(self._replaced) - MAX_WATCHED
+        if excess > 0:
+            del self._replaced[MAX_WATCHED // 2 : MAX_WATCHED // 2 + excess]
+
+    def watch_fields(
+        self, before: bytes, after: bytes, held: dict[int, Part], reached: dict[int, Part]
+    ) -> None:
+        """Record the values that the commits of a wait have written."""
         self._fields.add(self._plain(before), self._plain(after))
-        reached = parts_of(state)
-        replaced = [part for key, part in held.items() if key not in reached]
-        if replaced:
-            self._waits.append([(part, self._author_of(part.path)) for part in replaced])
-        if len(self._waits) > MAX_WAITS:
-            del self._waits[MAX_WAITS // 2]
+        kept = {}
+        for key in held.keys() & reached.keys():
+            part = reached[key]
+            changed = {
+                *held[key].changed_keys(),
+                *(self._kept[key][1] if key in self._kept else ()),
+            }
+            if changed := {name for name in changed if content_of(part.content.get(name)) is None}:
+                kept[key] = part, changed
+        self._kept = kept
 
-    def check(self, state: Any, data: bytes) -> None:
-        """Warn of the conflicts in a state that the step has saved as ``data``."""
-        changed = [(part, txn) for wait in self._waits for part, txn in wait if part.has_changed()]
+    def conflict(self, state: Any, data: bytes) -> Clash | None:
+        """Describe a conflict in the step's state, whose encoding is ``data``, if there is one."""
+        changed = [part for part in self._replaced if part.changed_keys()]
         reached = parts_of(state) if changed else {}
-        for part, txn in changed:
-            if id(part.value) not in reached:  # otherwise the step has put the part back
-                self._warnings.warn(LOST_WRITE, txn, part.path)
-        self._check_fields(data)
+        for part in changed:
+            if _has_lost_place(part, reached):  # otherwise the step has put the part back
+                path = path_of(part.keys)
+                text = f"the step wrote to {path!r}, which a transaction had replaced or removed"
+                return Clash(part.keys, text)
+        keys = self._changed_keys(data)
+        return None if keys is None else overwritten(keys)
 
-    def _check_fields(self, data: bytes) -> None:
-        if self._fields and (path := self._fields.changed_in(self._plain(data))):
-            self._warnings.warn(CHANGED_AGAIN, self._author_of(path), path)
+    def _changed_keys(self, data: bytes) -> Keys | None:
+        keys = self._fields.changed_in(self._plain(data)) if self._fields else None
+        if keys is not None:
+            return keys
+        for part, names in self._kept.values():
+            now = content_of(part.value) or {}
+            for name in names:
+                value, committed = now.get(name, ABSENT), part.content.get(name, ABSENT)
+                if not (is_same(value, committed) or value == committed):
+                    return (*part.keys, name)
+        return None
 
-    def _author_of(self, path: str) -> str:
-        known = (self._authors[outer] for outer in _outward(path) if outer in self._authors)
-        return next(known, "unknown")
+
+def overwritten(keys: Keys) -> Clash:
+    """Describe the conflict of a step that has changed a committed value."""
+    text = f"the step changed {path_of(keys)!r}, which a transaction had changed during its wait"
+    return Clash(keys, text)
 
 
-def _outward(path: str) -> list[str]:
-    """Return a path and the paths that contain it, longest first."""
-    keys = path.split("/")
-    return ["/".join(keys[:length]) for length in range(len(keys), 0, -1)]
+def _has_lost_place(part: Part, reached: dict[int, Part]) -> bool:
+    now = reached.get(id(part.value))
+    return now is None or now.places < part.places

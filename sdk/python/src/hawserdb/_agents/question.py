@@ -8,57 +8,60 @@ Each question is sent once, even if another process retries the step.
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import hashlib
 import math
-import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from .._base.errors import Fenced, HawserError, Invalid, NotFound
 from .._base.monotonic import now
+from .._base.occurrences import Occurrences
 from .._base.version import header_of, is_finished
 from .._codec import state as _state
 from .._store.agent import Owned
-from .._store.hazards import warn_once
 from .._store.message import ANSWER_TO, ANSWERS, Message
+from .._store.step import Step, current_scope
 
 POLL_INTERVAL = 5.0  # seconds between two checks that the recipient can still answer
 MAX_CONSUMED = 100  # messages per save
-SHARED_ANSWER = (
-    "a question equals one that is in flight to the same agent, so one answer counts for both; "
-    "put an id into each question, such as that of the effect to approve"
-)
 
 
 @dataclass(eq=False)
 class QuestionCall:
-    """A call that waits for an answer."""
+    """One call that asks a question."""
 
-    session: str = ""
-    is_abandoned: bool = False
-    """Set as soon as the caller has left. The call itself ends at its next wait."""
+    to: str
+    payload: bytes
+    digest: str
+    occurrence: int
+    answer: Message | None = None
+    """The answer, once the caller has got it."""
 
 
 class Questions:
     """Tracks the questions that an agent asks between two saves.
 
     A question's id is derived from the version on which the step builds, from its content, and from
-    the number of equal questions answered since that version. A process that retries the step
-    therefore finds the question that the failed process sent. All languages use the same labels,
-    but not the same ids.
+    its occurrence: the lowest number that no equal question in flight or with an answer has. A
+    process that retries the step therefore finds the question that the failed process sent. All
+    languages use the same labels, but not the same ids.
     """
 
-    def __init__(self, own: Owned, ensure_version: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self,
+        own: Owned,
+        step: Step | None = None,
+        ensure_version: Callable[[], None] = lambda: None,
+    ) -> None:
         self._own = own
-        # ensure_version saves the agent's first version, if it has none.
-        self._ensure_version, self._version_lock = ensure_version, threading.Lock()
-        self._answered: collections.Counter[str] = collections.Counter()
+        scope = current_scope()
+        self._step = step or (scope.step if scope else None)  # the step that waits for the answers
+        self._ensure_version = ensure_version  # saves the agent's first version, if it has none
+        self._occurrences = Occurrences()
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
-        self._in_flight: list[QuestionCall] = []
         self.waiting: Callable[[], contextlib.AbstractContextManager[object]] = (
             contextlib.nullcontext
         )
@@ -66,29 +69,42 @@ class Questions:
 
     async def ask(self, to: str, question: Any, timeout: float | None) -> Message | None:
         """Send a question, and return the answer, or None after the timeout."""
-        return await self._ask(QuestionCall(), to, question, timeout)
+        with self.asking(to, question) as call:
+            call.answer = await self.answer_to(call, timeout)
+        return call.answer
 
-    async def _ask(
-        self, call: QuestionCall, to: str, question: Any, timeout: float | None
-    ) -> Message | None:
+    @contextlib.contextmanager
+    def asking(self, to: str, question: Any) -> Iterator[QuestionCall]:
+        """Give a call its own question, in the order in which the calls begin.
+
+        Unless the block sets the answer, the next equal call resumes the wait for that question.
+        """
         own = self._own
         to = own._db._name_of(to)
         if to == own.name:
             raise Invalid("an agent cannot ask itself: it would wait forever")
         payload, _ = _state.encode(question)
-        with self._version_lock:
-            self._ensure_version()
-        what = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
+        digest = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
+        occurrences = self._occurrences
+        call = QuestionCall(to, payload, digest, occurrences.take(digest))
+        try:
+            with self._step.calling() if self._step else contextlib.nullcontext():
+                yield call
+        finally:
+            if not call.answer:
+                occurrences.give_back(digest, call.occurrence)
+
+    async def answer_to(self, call: QuestionCall, timeout: float | None) -> Message | None:
+        """Return the answer to a call's question, or None after the timeout."""
+        self._ensure_version()
         session = hashlib.sha256(
-            f"{what} {own._last_save} {self._answered[what]}".encode()
+            f"{call.digest} {self._own._last_save} {call.occurrence}".encode()
         ).hexdigest()[:32]
         self._sessions.add(session)
-        call.session = session
-        with self._tracking(call):
-            return await self._get_answer(to, payload, what, session, timeout)
+        return await self._get_answer(call.to, call.payload, session, timeout)
 
     async def _get_answer(
-        self, to: str, payload: bytes, what: str, session: str, timeout: float | None
+        self, to: str, payload: bytes, session: str, timeout: float | None
     ) -> Message | None:
         """Return the answer in the inbox, or send the question and wait for the answer."""
         own = self._own
@@ -102,7 +118,6 @@ class Questions:
                     if ANSWERS in message.labels:
                         self._seen.add(after)
                     if message.labels.get(ANSWERS) == f"{session}-1":
-                        self._answered[what] += 1
                         return message
             return None
 
@@ -112,7 +127,7 @@ class Questions:
         try:
             self._check_answerer(to)
             self._send(to, payload, session)
-            with self.waiting():
+            with self.waiting(), self._step.waiting() if self._step else contextlib.nullcontext():
                 while (remaining := end - now()) > 0:
                     answer = await find(min(remaining, POLL_INTERVAL, own._poll))
                     if answer:
@@ -128,21 +143,6 @@ class Questions:
             raise
         # An answer may have arrived in time while this process was paused or disconnected.
         return await find(0)
-
-    @contextlib.contextmanager
-    def _tracking(self, call: QuestionCall) -> Iterator[None]:
-        """Count a call that waits for a question, and warn if another call waits for it too.
-
-        Separate ids would not help: a repeated step could swap the answers.
-        """
-        self._in_flight.append(call)
-        try:
-            sessions = [each.session for each in self._in_flight.copy() if not each.is_abandoned]
-            if sessions.count(call.session) > 1:
-                warn_once(self._own, SHARED_ANSWER)
-            yield
-        finally:
-            self._in_flight.remove(call)
 
     def _keep_asked(self, to: str, payload: bytes, session: str) -> None:
         """Send a question again if its recipient has lost it. Raise if it will get no answer."""
@@ -196,7 +196,7 @@ class Questions:
 
     def close(self) -> None:
         """Forget the questions, after a save."""
-        self._answered.clear()
+        self._occurrences = Occurrences()
         self._seen.clear()
         while self._sessions:
             self._end_session(self._sessions.pop())

@@ -11,7 +11,7 @@ import functools
 import inspect
 import logging
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, Generic, TypeVar, cast, overload
 
 from .._base.errors import (
     Conflict,
@@ -39,18 +39,25 @@ from .._leases.hold import Hold
 from .._leases.takeover import log_loss, log_takeover
 from .._store.agent import Client, Owned
 from .._store.effect import Policy, Scalar
+from .._store.hazards import warn_once
 from .._store.message import ANSWER_TO, ANSWERS, Message, Messages
 from .._store.resolution import ResolutionWait, unknown_effect
+from .._store.step import FORGET_COMMITS, KEEP_COMMITS, Scope, current_scope, in_scope
 from .._store.turn_stream import TurnStream
 from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Flag, block, can_suspend, resolve
 from .._transport.interrupt import Interrupt
 from .._workers.health import HealthMonitor
 from .._workers.quarantine import check_quarantine
+from .conflicts import Change, Conflicts
+from .overlap import Clash
 from .question import Questions
+from .step_call import StepCall
 from .step_commits import StepCommits
+from .step_state import StepConflict, StepState
 from .step_warnings import StepWarnings
-from .transact import TIMEOUT, Committed, transact
+from .transact import MAX_TIMEOUT, TIMEOUT, Committed, transact
+from .turn_step import TurnStep
 from .votes import Prepare, Voter
 
 S = TypeVar("S")
@@ -60,6 +67,10 @@ log = logging.getLogger("hawserdb")
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 3.0
 POLL = 1.0  # seconds between two checks of the claim, or of an unknown effect, during a long wait
 MAX_REASON = 64  # characters of an error in a health report; a node accepts 256 bytes
+BLOCKED_VOTES = (
+    "a step asks outside of turn.wait, so the agent cannot vote until the answer arrives, and its "
+    "transactions may time out; write turn.wait(turn.ask, agent, question)"
+)
 
 
 class _Moved(Exception):
@@ -117,21 +128,22 @@ class Turn(Generic[S]):
     def __init__(
         self,
         own: Owned,
-        state: S,
+        state: StepState[S],
         save: Callable[[Turn[S]], Awaitable[None]],
         limit: float | None,
-        ensure_version: Callable[[], None] = lambda: None,
+        conflicts: Conflicts,
+        save_first: Callable[[], None] = lambda: None,
     ) -> None:
         self._state = state
+        self._step = TurnStep(own, state, conflicts, save_first)
+        self._scope = Scope(self._step)
         self.agent = own
         """The agent under the claim of this process."""
         self._save = save
-        self._consumed: list[int] = []
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
         self._created: set[str] = set()
-        self._questions = Questions(own, ensure_version)
+        self._questions = Questions(own, self._step, self._step.ensure_version)
         self._stream = TurnStream(own)
-        self._voter: Voter | None = None
         own._taken = 0  # redeliver the messages that no save has consumed
         self._limit = limit
         self._announced = 0.0
@@ -142,22 +154,11 @@ class Turn(Generic[S]):
     @property
     def state(self) -> S:
         """The agent's state, for the step to change."""
-        if self._voter:
-            self._voter.is_exposed = True
-        return self._checked_state()
+        return self._state.read()
 
     @state.setter
     def state(self, state: S) -> None:
-        if self._voter:
-            self._voter.assign()
-            self._voter.is_exposed = True
-        self._state = state
-
-    def _checked_state(self) -> S:
-        """Return the state, unless the step has certainly overwritten a transaction."""
-        if self._voter:
-            self._voter.read(self._state)
-        return self._state
+        self._state.assign(state)
 
     def progress(self, limit: float | None = None) -> None:
         """Report that the step is making progress, so that it does not count as hung.
@@ -183,11 +184,24 @@ class Turn(Generic[S]):
         Returns:
             The message, or None after the timeout.
         """
-        with self._allow_transactions(), self._waiting("a message"):
-            message = self.agent.receive(timeout=timeout)
-        if message:
-            self._consume(message)
-        return message
+        with self._allow_transactions(is_receive=True), self._receiving():
+            message = block(self._next_message(timeout))
+        return self._consume(message)
+
+    @contextlib.contextmanager
+    def _receiving(self) -> Iterator[None]:
+        with self._state.calling(), self._waiting("a message"):
+            yield
+
+    async def _next_message(self, timeout: float | None) -> Message | None:
+        """Return the next message. A repeat withholds its votes unless it has to wait."""
+        voter = self._state.voter
+        if voter and voter.may_withhold:
+            message = await self.agent._next_message(0)
+            if message or timeout == 0:
+                return message
+        with self._step.waiting():
+            return await self.agent._next_message(timeout)
 
     @contextlib.contextmanager
     def _waiting(self, what: str) -> Iterator[None]:
@@ -204,7 +218,9 @@ class Turn(Generic[S]):
     def wait(self, call: Callable[..., Any] | None = None, *args: Any) -> Any:
         """Allow transactions to change the state during a long call.
 
-        The step's own changes are not saved. Read ``turn.state`` again afterwards.
+        The step's own changes are not saved. References into the state follow their objects. If
+        the step later overwrites a transaction's change, or writes to a part that a transaction has
+        removed, nothing is saved, and the step is repeated.
 
         Args:
             call: The function to call, which must not use the state. Without it, wait until a
@@ -215,82 +231,85 @@ class Turn(Generic[S]):
             The result of ``call``.
         """
         if call:
-            with self._allow_transactions():
+            with self._allow_transactions(), in_scope(self._caller_scope()):
                 return call(*args)
         voter, head = self._voting(), self.agent.head
-        with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
+        with self._allow_transactions(), self._awaiting_commit():
             return block(voter.await_change(head))
 
-    @overload
-    def transact(
-        self,
-        payloads: Mapping[str, Any],
-        *,
-        timeout: float = TIMEOUT,
-        id: str,
-    ) -> Committed: ...
-    @overload
-    def transact(
-        self,
-        payloads: Mapping[str, Any],
-        *,
-        timeout: float = TIMEOUT,
-        id: str | None = None,
-    ) -> dict[str, int]: ...
+    @contextlib.contextmanager
+    def _awaiting_commit(self) -> Iterator[None]:
+        with self._state.calling(), self._step.waiting(), self._waiting("a transaction"):
+            yield
+
     def transact(
         self,
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
         id: str | None = None,  # noqa: A002
-    ) -> dict[str, int]:
+    ) -> Committed:
         """Start a transaction in which this agent may take part.
 
-        See :meth:`Hawser.transact` for parameters, result and errors. A committed transaction
-        remains if the step fails, and the repeated step starts from its result. "Pay from a step"
-        in the manual shows how to pay exactly once.
+        It commits once, however often the step is repeated: a repeat with the same messages and
+        payloads gets the first commit, whose ``repeated`` is true. The repeat starts from a state
+        that contains the commit. If the payloads or the decision to pay can differ in a repeat,
+        see "Pay from a step" in the manual.
+
+        See :meth:`Hawser.transact` for parameters, result and errors.
         """
-        with self._allow_transactions(is_operand=False), self._transacting() as interrupt:
-            return block(transact(self.agent._db, payloads, timeout, id, interrupt))
+        with (
+            StepCall(self._caller_scope()) as call,
+            self._allow_transactions(),
+            self._transacting() as interrupt,
+        ):
+            result = block(transact(self.agent._db, payloads, timeout, id, call, interrupt))
+        return cast("Committed", result)
+
+    def _caller_scope(self) -> Scope:
+        """Return the caller's scope in this step. A plain thread has no context that names it."""
+        scope = current_scope()
+        return scope if scope and scope.step is self._step else self._scope
 
     @contextlib.contextmanager
     def _transacting(self) -> Iterator[Interrupt | None]:
         """Report a wait for the step's own transaction, and return the interrupt for that call."""
-        until_lost = self._voter.until_lost() if self._voter else contextlib.nullcontext()
-        with self._waiting("a transaction"), until_lost as interrupt:
+        voter = self._state.voter
+        until_lost = voter.until_lost() if voter else contextlib.nullcontext()
+        with self._state.calling(), self._waiting("a transaction"), until_lost as interrupt:
             yield interrupt
 
     def _voting(self) -> Voter:
-        if not self._voter:
+        if not self._state.voter:
             raise Invalid(
                 "no transaction can change this agent: "
                 "pass prepare= to run(), or pass a function to wait()"
             )
-        return self._voter
+        return self._state.voter
 
     @contextlib.contextmanager
-    def _allow_transactions(self, *, is_operand: bool = True) -> Iterator[None]:
-        """Allow transactions during a block.
-
-        ``is_operand`` means that its result may be the operand of a ``+=``.
-        """
-        if self._voter:
-            self._voter.open(self._checked_state(), is_operand=is_operand)
+    def _allow_transactions(self, *, is_receive: bool = False) -> Iterator[None]:
+        """Allow transactions during a block."""
+        self._state.begin_wait(is_receive=is_receive)
         try:
             yield
         finally:
+            self._state.end_wait()
             block(self._resume())
 
     async def _resume(self) -> None:
         """Wait for a pending transaction's decision, and return the state to the step."""
-        voter = self._voter
-        if voter:
+        if self._state.voter:
             with self._waiting("a transaction"):
-                self._state = await voter.resume(self._checked_state())
+                await self._state.resume()
 
-    def _consume(self, message: Message) -> None:
-        """Mark a message as consumed by the next save."""
-        self._consumed.append(message.number)
+    def _consume(self, message: Message | None) -> Message | None:
+        """Mark a message, if there is one, as consumed by the next save, and return it."""
+        if message:
+            self.agent._taken = message.number
+            self._step.consumed.append(message.number)
+            self._state.end_opening()
+        return message
 
     def send(self, agent: str, payload: Any, *, create: bool = False) -> None:
         """Send a message to another agent, atomically with the save after this step.
@@ -310,8 +329,8 @@ class Turn(Generic[S]):
         """Send a question to another agent, and wait for the answer.
 
         The question is sent once. A repeated step, in this or another process, waits for the same
-        answer. A late answer is dropped. If no agent is there to answer, the step is repeated after
-        a pause.
+        answer. Each call asks its own question, also beside an equal one. A late answer is dropped.
+        If no agent is there to answer, the step is repeated after a pause.
 
         An agent with ``prepare`` cannot vote meanwhile, unless it asks inside :meth:`Turn.wait`.
 
@@ -331,8 +350,8 @@ class Turn(Generic[S]):
 
     def _asking(self) -> contextlib.AbstractContextManager[None]:
         """Report a wait for an answer, and warn if that wait keeps the agent from voting."""
-        if self._voter:
-            self._voter.warn_if_closed()
+        if self._state.voter and not self._state.is_waiting:
+            warn_once(self.agent, BLOCKED_VOTES, max_agents=1)
         return self._waiting("an answer")
 
     def answer(self, question: Message, payload: Any) -> None:
@@ -375,12 +394,12 @@ class Turn(Generic[S]):
     def _messages(self) -> Messages:
         """Return the messages that the next save consumes and sends."""
         return Messages(
-            self._questions.settle(self._consumed), list(self._sent), frozenset(self._created)
+            self._questions.settle(self._step.consumed), list(self._sent), frozenset(self._created)
         )
 
     def _forget(self) -> None:
         """Clear the messages and questions after a save."""
-        self._consumed, self._sent, self._created = [], [], set()
+        self._sent, self._created = [], set()
         self._questions.close()
         self._stream.saved()
 
@@ -392,14 +411,30 @@ class Turn(Generic[S]):
         Raises:
             OwnershipLost: This process no longer owns the agent.
         """
+        block(self._await_transactions())
         block(self._save_now())
 
+    async def _await_transactions(self) -> None:
+        """Vote until the transactions of other threads and tasks end, which a save would abort."""
+        in_flight = self._step.in_flight.copy()
+        if not in_flight:
+            return
+        self._state.begin_wait()
+        try:
+            with self._transacting(), self._step.waiting():
+                for ended in in_flight:
+                    await ended.wait(MAX_TIMEOUT)
+        finally:
+            self._state.end_wait()
+
     async def _save_now(self) -> None:
-        await self._resume()
-        with self._stream.saving():
-            await self._flush()
-            with self._waiting(""):
-                await self._save(self)
+        with self._state.saving():
+            await self._resume()
+            self._state.check()
+            with self._stream.saving():
+                await self._flush()
+                with self._waiting(""):
+                    await self._save(self)
 
     def check(self) -> None:
         """Check that this process still owns the agent. Call it during long steps.
@@ -468,9 +503,11 @@ class Turn(Generic[S]):
 
         A longer limit that was announced lasts until the end.
         """
+        self._state.act()
         self._renew()
         try:
-            yield
+            with in_scope(self._caller_scope()):
+                yield
         finally:
             if self.agent.hold._hang_detector.has_effects:
                 self._renew()
@@ -532,6 +569,7 @@ class Runner(Generic[S]):
         self._voter: Voter | None = None
         self._warnings = StepWarnings(self._agent.name)
         self._commits = StepCommits(self._warnings)
+        self._conflicts = Conflicts()
         self._last_owned: Owned | None = None
         self._stopped = Flag()
         self._generation = 0  # the cluster's generation, or 0 while it is unknown
@@ -601,6 +639,7 @@ class Runner(Generic[S]):
         log_takeover(own.hold)
         if self._last_owned and self._last_owned.head != own.head:
             self._commits = StepCommits(self._warnings)  # another owner may have completed the step
+        self._conflicts.claim(own._last_save)
         self._last_owned = own
         own._cache.is_running = True
         newest = Version.of(own.hold._grant["version"]) if own.head else None
@@ -619,15 +658,19 @@ class Runner(Generic[S]):
             save = functools.partial(self._save, own, labels={})
             turn = Turn(
                 own,
-                self._state_for_step(own),
+                self._begin_attempt(own),
                 save,
                 self._limit,
+                self._conflicts,
                 lambda: block(self._ensure_version(own)),
             )
-            turn._voter = self._voter
             try:
                 with detector.stepping(is_retry=bool(self._last_error)), self._commits.attempt():
                     done = await self._run_step(turn)
+            except StepConflict as conflict:
+                await self._await_repeat(own, turn, conflict.clash)
+                self._check(own)
+                continue
             except Exception as error:
                 self._check(own)  # the loss of the claim may have caused the error
                 if rejects_fence(error) and not _is_confirmed(own.hold):
@@ -650,13 +693,13 @@ class Runner(Generic[S]):
             finally:
                 own.hold.progress(None)
             self._commits.warn_of_skipped()
-            await self._save(own, turn, {FINISHED: "true"} if done else {})
+            await self._save(own, turn, {FINISHED: "true"} if done else {}, is_last=True)
             detector.saved()
             if done:
                 return self._decode()
 
     def _new_voter(self, own: Owned, prepare: Prepare) -> Voter:
-        return Voter(own, self._saved, self._state_schema, prepare, self._warnings, self._unknown)
+        return Voter(own, self._saved, self._state_schema, prepare, self._unknown)
 
     def _check_cluster(self, own: Owned) -> None:
         """Refuse to restart from the initial state if a new local cluster has replaced the old."""
@@ -671,20 +714,54 @@ class Runner(Generic[S]):
             )
         self._generation = generation
 
+    def _begin_attempt(self, own: Owned) -> StepState[S]:
+        """Return the state for a new attempt of a step."""
+        withholding = self._conflicts.begin_attempt()
+        if self._voter:
+            self._voter.withhold(withholding)
+        return StepState(self._state_for_step(own), self._voter)
+
     async def _run_step(self, turn: Turn[S]) -> bool:
-        """Run a step, and report whether it was the last."""
+        """Run a step, and report whether it was the last. Raise StepConflict to repeat it."""
+        state = turn._state
         try:
             try:
-                done = await resolve(self._step(turn)) is Done  # returned instead of raised
+                with in_scope(turn._scope):
+                    done = await resolve(self._step(turn)) is Done  # returned instead of raised
             except Done:
                 done = True
-            await turn._resume()  # the step may have left a wait unfinished
+            await turn._await_transactions()
+            with state.saving():
+                await turn._resume()  # the step may have left a wait unfinished
+                state.check()
+                state.end()
             turn._stream.close()
             await turn._flush()
             return done
+        except BaseException as error:
+            turn._step.has_failed = True
+            # The step may have replaced or wrapped the exception of its conflict.
+            if state.conflict and isinstance(error, (Exception, BaseExceptionGroup)):
+                raise StepConflict(state.conflict) from None
+            raise
         finally:
             turn._stream.close()
-            turn._voter = None
+            state.end()
+
+    async def _await_repeat(self, own: Owned, turn: Turn[S], clash: Clash) -> None:
+        """Discard an attempt that conflicts with a commit, and back off if it was a repeat."""
+        turn._has_failed = True
+        turn._stream.reset()
+        own.hold.progress(None)
+        own._cache.forget_objects()  # the attempt may have left work running that changes them
+        if not self._conflicts.record(clash):
+            log.info("agent %r repeats its step: %s", own.name, clash.text)
+            return
+        log.warning("agent %r will repeat its step again shortly: %s", own.name, clash.text)
+        await self._between_steps(own, functools.partial(self._pause_for_repeat, own))
+
+    async def _pause_for_repeat(self, own: Owned) -> None:
+        await self._sleep(self._next_pause(), own)
 
     async def _between_steps(
         self, own: Owned, pause: Callable[[], Awaitable[object]] | None
@@ -832,28 +909,54 @@ class Runner(Generic[S]):
         """
         if not own.head:
             await self._write(own, self._initial, self._content_type, {}, Messages())
+            self._conflicts.record_unchanged(own._last_save)
 
-    async def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
+    async def _save(
+        self, own: Owned, turn: Turn[S], labels: dict[str, str], *, is_last: bool = False
+    ) -> None:
         """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
-        data, content_type = own._cache.encode(turn.state)
+        state = turn._state.value
+        data, content_type = own._cache.encode(state)
         if self._unknown and content_type == _state.JSON:
-            data = self._unknown.add(data, turn.state)
-        await self._write(own, data, content_type, labels | turn._stream.labels(), turn._messages())
+            data = self._unknown.add(data, state)
+        labels = labels | turn._stream.labels()
+        messages, before = turn._messages(), self._saved
+        # A repeat that saves again what its earlier attempt has saved must still find the commits.
+        is_unchanged = not (is_last or messages) and data == before
+        if is_unchanged and self._conflicts.unreached():
+            await self._write(own, data, content_type, labels, messages)
+            self._conflicts.record_unchanged(own._last_save)
+        else:
+            with turn._step.saving(is_last=is_last):
+                await self._write(own, data, content_type, labels, messages, FORGET_COMMITS)
+                change = None if is_last else Change(before, data, content_type)
+                self._conflicts.record_save(own._last_save, change)
         self._saved, self._pause = data, MIN_BACKOFF
         self._commits.saved()
         if self._voter:
-            self._voter.record_save(turn._state, data)
+            self._voter.saved = data
         self._steps, self._last_error = self._steps + 1, ""
         turn._forget()
 
     async def _write(
-        self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages
+        self,
+        own: Owned,
+        data: bytes,
+        content_type: str,
+        labels: dict[str, str],
+        messages: Messages,
+        commits: Mapping[str, str] = KEEP_COMMITS,
     ) -> None:
         """Retry a save until it succeeds, fails permanently, or the claim is lost."""
         while True:
             try:
                 own._save_encoded(
-                    data, content_type, labels=labels, schema=self._schema, messages=messages
+                    data,
+                    content_type,
+                    labels=labels,
+                    schema=self._schema,
+                    messages=messages,
+                    commits=commits,
                 )
             except Fenced as fenced:
                 raise _Moved(fenced.detail) from fenced

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import datetime
 import functools
@@ -12,7 +13,7 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from .._base.errors import HawserError, Invalid, VoteNo
+from .._base.errors import HawserError, Invalid, Unavailable, VoteNo
 from .._base.jitter import with_jitter
 from .._base.monotonic import now
 from .._base.version import FINISHED, Version, is_finished
@@ -20,13 +21,16 @@ from .._base.wake import QUEUE, WAKE, finite_seconds, millis
 from .._leases.takeover import log_takeover
 from .._store.agent import Owned
 from .._store.message import ANSWERS, NO_MESSAGES, Message, Messages
+from .._store.step import KEEP_COMMITS
 from .._tasks.scheduler import spawn_background
 from .._tasks.waits import can_suspend
 from .._workers.health import HealthMonitor
 from .._workers.queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
+from .conflicts import Conflicts
 from .full_inbox import InboxWait, Slot
 from .question import MAX_CONSUMED
 from .run import Runner, Turn, log
+from .step_state import StepConflict
 from .votes import Prepare, Voter
 
 S = TypeVar("S")
@@ -137,13 +141,13 @@ class ServeTurn(Turn[S]):
         raise Invalid("a step of serve() cannot wait for a transaction: pass a function to wait()")
 
     def _is_full(self) -> bool:
-        return len(self._consumed) >= MAX_CONSUMED
+        return len(self._step.consumed) >= MAX_CONSUMED
 
     def _receives_at_once(self) -> bool:
         """Report whether :meth:`receive` needs neither a request nor a wait for the voter."""
         own = self.agent
         is_known = isinstance(own, _DueAgent) and own._first_unread(own._taken) is not None
-        return self._is_full() or (is_known and not self._voter)
+        return self._is_full() or (is_known and not self._state.voter)
 
 
 class _DueAgent(Owned):
@@ -199,6 +203,7 @@ class DueRunner(Runner[S]):
         grant: Grant,
         step: Callable[[Any], object],
         slot: Slot,
+        conflicts: Conflicts,
         *,
         start: S,
         limit: float | None,
@@ -233,6 +238,8 @@ class DueRunner(Runner[S]):
             UNFINISHED_MESSAGE in labels,
         )
         self._slot = slot
+        self._conflicts = conflicts
+        conflicts.claim(own._last_save)
         self._handled = -math.inf  # the last wake time that a step has handled under this claim
         # No unread message is older than this time. Such a grant shows that the inbox was empty
         # after the wake time.
@@ -317,20 +324,47 @@ class DueRunner(Runner[S]):
         return not first or (wake > self._handled and not _precedes(first, wake))
 
     async def _take_turn(self, woke: bool, cause: Message | None) -> bool:
-        """Run and save a step, and report whether it was the last.
+        """Run and save a step, and report whether the claim has no further step.
 
         ``cause`` is the message that alone caused the step.
         """
+        own, wake = self._own, self._wake
+        while True:
+            await self._between_steps(own, None)
+            # A save in the middle of the step may have replaced the wake time that has come.
+            turn = self._new_turn(woke and self._wake == wake)
+            try:
+                done = await self._run_turn(turn)
+                break
+            except StepConflict as conflict:
+                await self._await_repeat(own, turn, conflict.clash)
+            own.check()
+            if self._slot.is_stopped():
+                return True
+        self._commits.warn_of_skipped()
+        is_ignored = (
+            cause and cause is own._first_unread() and cause.number not in turn._step.consumed
+        )
+        retries = self.retries + 1 if is_ignored else 0
+        await self._save(
+            own,
+            turn,
+            {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})},
+            is_last=True,
+        )
+        self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
+        return done
+
+    def _new_turn(self, woke: bool) -> ServeTurn[S]:
         own = self._own
-        await self._between_steps(own, None)
         turn: ServeTurn[S] = ServeTurn(
             own,
-            self._state_for_step(own),
+            self._begin_attempt(own),
             functools.partial(self._save_unfinished, self.retries + 1),
             self._limit,
+            self._conflicts,
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
-        turn._voter = self._voter
         turn._questions.waiting = self._slot.free
         # A failed step would be repeated, with all of its calls, until the events expire.
         turn._stream.drops_if_full = True
@@ -338,34 +372,46 @@ class DueRunner(Runner[S]):
             self._handled = self._wake
         pending = turn._wake if turn._wake is not None and turn._wake > self._handled else None
         own._next_wake = lambda: pending if turn._wake == pending else None
+        return turn
+
+    async def _run_turn(self, turn: ServeTurn[S]) -> bool:
+        own = self._own
         try:
-            with self._health.pulse.stepping(is_retry=False):
-                done = await self._run_step(turn)
+            with self._health.pulse.stepping(is_retry=False), self._commits.attempt():
+                return await self._run_step(turn)
         finally:
             # An effect that the step has left running must not set a deadline.
             turn._has_failed = True
             # Breaks the reference cycle, so that the state is freed at once.
             own._next_wake = lambda: None
             own.hold.progress(None)
-        is_ignored = cause and cause is own._first_unread() and cause.number not in turn._consumed
-        retries = self.retries + 1 if is_ignored else 0
-        await self._save(
-            own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})}
-        )
-        self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
-        return done
 
-    async def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
-        await super()._save(own, turn, labels)
+    async def _pause_for_repeat(self, own: Owned) -> None:
+        """Back off under the claim. Other agents may use the slot meanwhile."""
+        with contextlib.ExitStack() as stack:
+            with contextlib.suppress(Unavailable):
+                stack.enter_context(self._slot.free())
+            await super()._pause_for_repeat(own)
+
+    async def _save(
+        self, own: Owned, turn: Turn[S], labels: dict[str, str], *, is_last: bool = False
+    ) -> None:
+        await super()._save(own, turn, labels, is_last=is_last)
         if self._voter:
             self._voter.labels = _voted_labels(labels)
 
     async def _write(
-        self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages
+        self,
+        own: Owned,
+        data: bytes,
+        content_type: str,
+        labels: dict[str, str],
+        messages: Messages,
+        commits: Mapping[str, str] = KEEP_COMMITS,
     ) -> None:
         """Save, and keep the claim and the result while a recipient's inbox is full."""
         if not messages.send:
-            await super()._write(own, data, content_type, labels, messages)
+            await super()._write(own, data, content_type, labels, messages, commits)
             return
         messages = dataclasses.replace(messages, waits_for_inbox=False)
         recipients = [own._db._name_of(to) for to, _, _ in messages.send]
@@ -373,7 +419,7 @@ class DueRunner(Runner[S]):
             await wait.let_others_go_first()
             while True:
                 try:
-                    await super()._write(own, data, content_type, labels, messages)
+                    await super()._write(own, data, content_type, labels, messages, commits)
                 except HawserError as error:
                     if error.reason_code != "inbox_full":
                         wait.pass_turn()
@@ -394,6 +440,7 @@ class DueRunner(Runner[S]):
             **({} if turn.woke else {UNFINISHED_MESSAGE: "true"}),
         }
         await self._save(self._own, turn, {**self._labels(0, retries), **labels})
+        self._wake = wake  # for a repeat under this claim
 
     def _labels(self, wake: float | None, retries: int) -> dict[str, str]:
         return {

@@ -1,24 +1,19 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Warns if a step and a transaction may have lost each other's work.
+"""Warns if a repeated step has skipped a commit.
 
 A correct step can look the same, so nothing fails.
 """
 
 from __future__ import annotations
 
-import collections
 import logging
 
 from .._base.scrub import scrub
 
 log = logging.getLogger("hawserdb")
 
-LOST_WRITE = (
-    "a step wrote to a part of the state that a transaction had replaced, so the write is not "
-    "saved; take that part from turn.state again after the wait"
-)
 SKIPPED_COMMIT = (
     "a repeated step did not reach a transaction that its earlier attempt committed; "
     'the commit remains; see "Pay from a step" in the manual'
@@ -27,7 +22,6 @@ SKIPPED_UNKNOWN = (
     "a repeated step did not reach a transaction that its earlier attempt may have committed; "
     'look it up with `hawser txn show`, and see "Pay from a step" in the manual'
 )
-MAX_PATHS = 100  # for which an agent reports one hazard
 MAX_REPORTED = 4  # warnings in a health report
 MAX_BYTES = 256  # of each
 
@@ -37,18 +31,11 @@ class StepWarnings:
 
     def __init__(self, agent: str) -> None:
         self._agent = agent
-        self._paths: dict[str, set[str]] = collections.defaultdict(set)
         self._newest: list[str] = []
 
-    def warn(self, hazard: str, txn: str, path: str = "") -> None:
-        """Log a hazard, and add it to the agent's health. Each path is reported once."""
+    def warn(self, hazard: str, txn: str) -> None:
+        """Log a hazard, and add it to the agent's health."""
         subject = f"transaction {txn}"
-        if path:
-            paths = self._paths[hazard]
-            if path in paths or len(paths) == MAX_PATHS:
-                return
-            paths.add(path)
-            subject += f", field {path!r}"
         log.warning("agent %r: %s (%s)", self._agent, hazard, subject)
         problem = hazard.partition(";")[0]
         text = scrub(f"{problem} ({subject})").encode()[:MAX_BYTES].decode(errors="ignore")

@@ -23,6 +23,7 @@ from .._tasks.waits import Wait
 from .._transport.connection import Connection
 from .._transport.interrupt import Interrupt
 from .decisions import decisions_of
+from .step_call import StepCall
 from .step_commits import recording
 
 TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
@@ -34,17 +35,18 @@ DECISION_WAIT, ATTEMPT = 1 / 3, 0.4
 DECISIVE = ("txn_aborted", "txn_undone", "txn_locked", "request_mismatch")
 MIN_PAUSE, MAX_PAUSE = 0.2, 2.0  # seconds between two requests for an occupied id
 ONCE_LEVEL = 7  # the feature level of transactions with an id
+STEP_LEVEL = 11  # the feature level of a step's transactions
 # The prefix of a transient no vote: a Go agent is busy, or the cluster cannot get the vote.
 IN_STEP = "it is in the middle of a step"
 
 
 class Committed(dict[str, int]):
-    """The result of :meth:`Hawser.transact` with an id: each agent's new version, by name."""
+    """The result of a transaction in a step, or with an id: each agent's new version, by name."""
 
     id: str = ""
     """The id of the transaction."""
     repeated: bool = False
-    """Whether an earlier call with this id made the commit, so that this call changed nothing."""
+    """Whether an earlier call or attempt made the commit, so that this call changed nothing."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -125,7 +127,8 @@ async def transact(
     db: Connection,
     payloads: Mapping[str, Any],
     timeout: float,
-    once_id: str | None = None,
+    once_id: str | None,
+    call: StepCall,
     interrupt: Interrupt | None = None,
 ) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
@@ -141,8 +144,10 @@ async def transact(
     while True:
         try:
             with recording(once_id):
-                return await _attempt(db, parts, timeout, once_id, interrupt)
+                return await _attempt(db, parts, timeout, once_id, call, interrupt)
         except HawserError as error:
+            if await call.is_outdated(error):
+                continue
             if not once_id or error.reason_code != "txn_id_in_use":
                 raise
             if not await _await_id(db, once_id, timeout):
@@ -168,43 +173,69 @@ async def _attempt(
     parts: list[dict[str, Any]],
     timeout: float,
     once_id: str | None,
+    call: StepCall,
     interrupt: Interrupt | None,
 ) -> dict[str, int]:
     """Send a transaction with a new deadline, and wait for its decision."""
     txn = secrets.token_hex(16) if once_id is None else _checked_id(once_id)
     cluster = db._transport.call("GET", "cluster").json()
-    deadline = _new_deadline(moment(cluster["machine_time"]), timeout)
-    once = {"once": True} if once_id else {}
-    body = json.dumps({"id": txn, "deadline": deadline, "participants": parts, **once}).encode()
+    read_at = now()
+    step = await call.identify(db, cluster, parts, once_id)
+    # A save that the identity has waited for must not shorten the timeout.
+    deadline = _new_deadline(
+        moment(cluster["machine_time"]), min(timeout + now() - read_at, MAX_TIMEOUT)
+    )
+    request: dict[str, Any] = {"id": txn, "deadline": deadline, "participants": parts}
+    if once_id:
+        request["once"] = True
+    elif step:
+        request["step"] = step
+    body = json.dumps(request).encode()
     try:
-        with decisions_of(db).calling(txn, deadline):
+        with decisions_of(db).calling(txn, deadline), call.waiting():
             decided = await _await_decision(db, body, timeout, interrupt)
     except NotFound as error:
         raise NotFound(error.detail, retry="backoff") from None  # agents start at different times
     except HawserError as error:
         if error.code == "txn_aborted":
             raise _aborted(db, txn, error.detail) from None
-        if once and error.code == "invalid" and cluster.get("feature_level", 0) < ONCE_LEVEL:
-            detail = (
-                f"a transaction with an id needs feature level {ONCE_LEVEL}; "
-                f"upgrade all nodes to 0.6.0 or later: {error.detail}"
-            )
-            problem = {"code": "unimplemented", "reason_code": "feature_level", "detail": detail}
-            raise from_problem(problem) from error
+        level = cluster.get("feature_level", 0)
+        if once_id and error.code == "invalid" and level < ONCE_LEVEL:
+            raise _needs_upgrade("with an id", ONCE_LEVEL, "0.6.0", error) from error
+        is_unsupported = error.code == "invalid" or error.reason_code == "feature_level"
+        if step and is_unsupported and level < STEP_LEVEL:
+            raise _needs_upgrade("in a step", STEP_LEVEL, "0.10.0", error) from error
         if error.retry == "never" and error.code != "request_expired":
             raise
-        remedy = "repeat the call" if once else "look it up with show_transaction()"
+        remedy = "repeat the call" if once_id or step else "look it up with show_transaction()"
         raise OutcomeUnknown(
             f"transaction {txn} may have committed; {remedy}: {error.detail}"
         ) from error
     versions = {part["agent"]: part.get("version", 0) for part in decided["participants"]}
-    if not once:
+    if not (once_id or call.has_scope):
         return versions  # some serializers accept only a plain dict
     result = Committed(versions)
-    result.id = txn
+    result.id = decided["txn"]
     # After a lost response, the node marks this call's own commit as a repeat.
-    result.repeated = decided.get("repeated", False) and decided["deadline_at"] != deadline
+    is_own = (decided["txn"], decided["deadline_at"]) == (txn, deadline)
+    result.repeated = decided.get("repeated", False) and not is_own
+    call.record_commit(is_repeated=result.repeated)
     return result
+
+
+def _needs_upgrade(kind: str, level: int, release: str, cause: HawserError) -> HawserError:
+    """Return the error for a transaction that the cluster's feature level does not support.
+
+    It is transient if the nodes are upgraded, and only the level has not risen yet.
+    """
+    detail = (
+        f"a transaction {kind} needs feature level {level}; "
+        f"upgrade all nodes to {release} or later, and finish the upgrade: {cause.detail}"
+    )
+    problem = {"code": "unimplemented", "reason_code": "feature_level", "detail": detail}
+    if cause.retry != "never":
+        problem |= {"code": "unavailable", "retry": "backoff"}
+    return from_problem(problem)
 
 
 async def _await_decision(

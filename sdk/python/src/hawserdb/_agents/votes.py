@@ -36,7 +36,6 @@ from .._codec.schema import StateSchema
 from .._codec.unknown import UnknownFields
 from .._leases.hold import LONG_POLL
 from .._store.agent import Owned
-from .._store.hazards import warn_once
 from .._store.message import payload_of
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import blocking
@@ -44,23 +43,13 @@ from .._tasks.waits import Notifier, Wait
 from .._transport.interrupt import Interrupt
 from .attempt import Attempt, FailureReporter
 from .decisions import decisions_of, is_undecided
-from .overlap import Overlap
-from .parts import parts_of, patch
-from .step_warnings import StepWarnings
+from .parts import Origins, compose, is_in_order, origins_of, parts_of
 from .transact import cluster_time
 
 log = logging.getLogger("hawserdb")
 
 PREPARE_TIME = 30.0  # seconds; a hung prepare must not lock the steps out of the state
 MAX_REASON = 256  # bytes
-OVERWRITTEN = (
-    "the step overwrote the change of a transaction; "
-    "wait first, and read turn.state in the next statement"
-)
-BLOCKED_VOTES = (
-    "a step asks outside of turn.wait, so the agent cannot vote until the answer arrives, and its "
-    "transactions may time out; write turn.wait(turn.ask, agent, question)"
-)
 RETRY_PAUSE = 0.25  # seconds after a transient error
 DECISION_WAIT = 0.1  # max seconds for which a vote claim waits for a decision
 POLL_DELAY = 0.05  # seconds after a round of votes in which a served agent begins no long poll
@@ -121,7 +110,6 @@ class Voter:
         saved: bytes,
         state_schema: StateSchema,
         prepare: Prepare,
-        warnings: StepWarnings,
         unknown: UnknownFields | None = None,
     ) -> None:
         self._own, self._state_schema, self._prepare, self._unknown = (
@@ -134,18 +122,13 @@ class Voter:
         """The state of the newest version."""
         self.labels: Mapping[str, str] = {}
         """The labels of that version which a vote must keep."""
-        # The state of the waiting step, with the changes of transactions applied.
-        self._unsaved = saved
-        self._before: bytes | None = None  # that state when the step began to wait
-        # Whether the step may add the wait's result to a value that it read before the wait.
-        self._is_operand = False
-        # The state before and after a wait that is an operand, until the step reads the state.
-        self._unread: tuple[bytes, bytes] | None = None
+        self.unsaved = saved
+        """The state of the waiting step, with the changes of transactions applied."""
+        self.origins: Origins | None = None
+        """The origins of the parts of ``unsaved`` in the lent state. None before a commit."""
         self.is_exposed = False
         """Whether the step has accessed its state, so that it may keep a value across a wait."""
         self._start: int | None = own.head  # the first head, until the first wait or step ends
-        self._warnings = warnings
-        self._overlap = Overlap(warnings, self._plain)
         self._reporter = FailureReporter(own)
         self._changed = Notifier()
         self._interrupt = Interrupt(time.monotonic)
@@ -160,6 +143,9 @@ class Voter:
         self._idle_since: float | None = None
         self._expects_request = False  # a step has begun a transaction since the last long poll
         self._failure: Exception | None = None
+        self._withholding = 0.0  # the seconds for which the step's waits may withhold votes
+        self._withheld_until = -math.inf  # the end of that time, during such a wait
+        self._needs = 0  # the step's waits for a message, an answer or a transaction
 
     @contextlib.contextmanager
     def until_lost(self) -> Iterator[Interrupt]:
@@ -183,28 +169,66 @@ class Voter:
         for interrupt in self._interrupts.copy():
             interrupt.abort()
 
-    def open(self, state: Any, *, is_operand: bool) -> None:
-        """Allow transactions while a step with this state waits."""
-        if self._before is None:
-            self._before = self._unsaved = self._encode(state)
-        self._is_operand = is_operand
-        self._open(POLL_DELAY)
-
-    def warn_if_closed(self) -> None:
-        """Warn once per client if a step that begins a question does not allow transactions."""
-        if self._before is None:
-            warn_once(self._own, BLOCKED_VOTES, max_agents=1)
-
-    def _encode(self, state: Any) -> bytes:
+    def encode(self, state: Any) -> bytes:
         """Encode the step's state, with its unknown fields."""
         data, _ = _state.encode(state)
         return self._unknown.add(data, state) if self._unknown else data
 
-    def _open(self, max_idle: float) -> None:
+    def decode(self, data: bytes) -> Any:
+        """Decode a state as the step's type."""
+        return self._state_schema.decode(data)
+
+    def plain(self, data: bytes) -> Any:
+        """Decode a state as JSON values."""
+        return _state.decode(data, self._state_schema.content_type)
+
+    def find_unknown_fields(self, state: Any) -> None:
+        """Attach the unknown fields of ``unsaved`` to the step's state, which equals it."""
+        if self._unknown is not None:
+            self._unknown.find(self.unsaved, state)
+
+    def lend(self, state: bytes) -> None:
+        """Set the state of a step that is about to wait."""
+        self.unsaved, self.origins = state, None
+
+    def withhold(self, seconds: float) -> None:
+        """Let the waits of the next step withhold their votes for a total time."""
+        with self._lock:
+            self._withholding = seconds
+
+    @property
+    def may_withhold(self) -> bool:
+        """Whether a wait of the step may still withhold its votes."""
+        return self._withholding > 0
+
+    @contextlib.contextmanager
+    def needed(self) -> Iterator[None]:
+        """Withhold no vote during a block, which may depend on the agents that wait for one."""
+        with self._lock:
+            self._needs += 1
+            self._stop_withholding()
+        self._changed.notify()
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._needs -= 1
+
+    def _stop_withholding(self) -> bool:
+        """Keep the remaining time for a later wait, and report whether votes were withheld."""
+        if self._withheld_until == -math.inf:
+            return False
+        self._withholding = max(self._withheld_until - now(), 0)
+        self._withheld_until = -math.inf
+        return self._withholding > 0
+
+    def open(self, max_idle: float = POLL_DELAY) -> None:
         """Allow transactions, and begin a round if the voter has been idle for ``max_idle`` s."""
         with self._lock:
             if self._idle_since is not None and now() - self._idle_since >= max_idle:
                 self._is_wanted = True
+            if self._withholding and not (self._is_open or self._needs):
+                self._withheld_until = now() + self._withholding
             self._is_open = True
             self._is_closing = False
         self._changed.notify()
@@ -213,66 +237,30 @@ class Voter:
         """Wait for the queued transactions, and block further ones."""
 
         def try_to_close() -> bool:
-            self._is_open = self._is_open and self._is_wanted
+            was_withheld = self._stop_withholding()
+            self._is_open = self._is_open and self._is_wanted and not was_withheld
             self._is_closing = True
             return not self._is_open
 
         await self._await(try_to_close)
 
-    async def resume(self, state: Any) -> Any:
-        """Block transactions, and return the step's state with their changes applied."""
-        await self.close()
-        if self._before is not None and self._unsaved != self._before:
-            if self._encode(state) != self._before:
-                # If the step catches this error, it is raised again before any save.
-                raise HawserError(
-                    "the step and a transaction both changed the state while the step was waiting",
-                    retry="backoff",
-                )
-            held = parts_of(state)
-            state = patch(state, self._state_schema.decode(self._unsaved), held)
-            if self.is_exposed:
-                self._overlap.resume(self._before, self._unsaved, held, state)
-            if self._unknown is not None:
-                self._unknown.find(self._unsaved, state)
-            self._unread = (self._before, self._unsaved) if self._is_operand else None
-        self._before = self._start = None
-        return state
+    def is_closed(self) -> bool:
+        """Report whether the step owns the state. Raise if the claim is lost or voting failed."""
+        self._check()
+        with self._lock:
+            return not self._is_open
 
-    def record_save(self, state: Any, data: bytes) -> None:
-        """Record that the step has saved a state as ``data``."""
-        self.saved = data
-        self._overlap.check(state, data)
-
-    def _plain(self, data: bytes) -> Any:
-        return _state.decode(data, self._state_schema.content_type)
-
-    def read(self, state: Any) -> None:
-        """Fail a step that has changed a transaction's value without reading it.
-
-        An example is ``turn.state["n"] += turn.wait(f)``.
-        """
-        unread = self._unread
-        if unread:
-            if _overwrites(*map(self._plain, (*unread, _state.encode(state)[0]))):
-                raise HawserError(OVERWRITTEN, retry="backoff")
-            self._unread = None
-
-    def assign(self) -> None:
-        """Fail a step that replaces a state which it has not read since a transaction.
-
-        An example is ``turn.state += turn.wait(f)``.
-        """
-        if self._unread:
-            raise HawserError(OVERWRITTEN, retry="backoff")
+    def end_first_wait(self) -> None:
+        """Stop counting the votes before the first step in :meth:`await_change`."""
+        self._start = None
 
     async def between_steps(self, pause: Callable[[], Awaitable[object]] | None) -> bytes:
         """Allow transactions while ``pause`` runs between two steps, and return the saved state."""
         await self.close()
-        self._before, self._unread, self._unsaved = None, None, self.saved
+        self.lend(self.saved)
         self.is_exposed = False
-        self._overlap = Overlap(self._warnings, self._plain)
-        self._open(0)
+        self.withhold(0)
+        self.open(0)
         if pause:
             await pause()
         self._own.hold.waits_for = "a transaction" if self._is_wanted else ""
@@ -296,14 +284,17 @@ class Voter:
         """
 
         def holds() -> bool:
-            if self._failure:
-                raise self._failure
-            self._own.check()
+            self._check()
             with self._lock:
                 return condition()
 
         while not await self._changed.wait_for(holds, LONG_POLL):
             pass
+
+    def _check(self) -> None:
+        if self._failure:
+            raise self._failure
+        self._own.check()
 
     async def run(self, *, is_served: bool = False) -> None:
         """Vote until the claim ends."""
@@ -402,7 +393,7 @@ class Voter:
         """
         with self._lock:
             self._is_wanted = True
-        await self._await(lambda: self._is_open)
+        await self._await_states()
         cutoff = None
         has_voted = False
         while True:
@@ -422,11 +413,29 @@ class Voter:
             await self._vote(duties)
             has_voted = True
 
-    def _change(self, data: bytes, request: TxnRequest) -> bytes:
-        """Apply prepare to a state, and return the validated result."""
+    async def _await_states(self) -> None:
+        """Wait until the step allows transactions, and withholds no vote."""
+        while True:
+            await self._await(lambda: self._is_open)
+            with self._lock:
+                left = self._withheld_until - now()
+                if self._is_open and left <= 0:
+                    return
+            await self._changed.wait_for(
+                lambda: self._withheld_until <= now() or self._own.hold._reason, left
+            )
+
+    def _change(
+        self, data: bytes, request: TxnRequest, *, is_traced: bool
+    ) -> tuple[bytes, Origins]:
+        """Apply prepare to a state, and return the validated result.
+
+        With ``is_traced``, also return the origins of its parts.
+        """
         state, unknown = self._state_schema.decode(data), UnknownFields(self._state_schema.kind)
         if self._unknown is not None:
             unknown.find(data, state)
+        before = parts_of(state) if is_traced and self._is_in_order(state, data) else {}
         result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
@@ -436,8 +445,16 @@ class Voter:
             )
         state = state if result is None else result
         data = unknown.add(_state.encode(state)[0], state)
-        self._state_schema.verify(self._state_schema.decode(data))
-        return data
+        decoded = self._state_schema.decode(data)
+        origins = origins_of(state, before) if before and self._is_in_order(decoded, data) else {}
+        self._state_schema.verify(decoded)
+        return data, origins
+
+    def _is_in_order(self, decoded: Any, data: bytes) -> bool:
+        """Report whether decoding has left all parts in their places. A validator can sort them."""
+        if self._state_schema.kind is None:
+            return True
+        return is_in_order(self.plain(data), self.plain(_state.encode(decoded)[0]))
 
     async def _vote(self, duties: Any, wait: float = math.inf) -> None:
         """Vote in the first transaction, and wait up to ``wait`` seconds for its decision."""
@@ -448,20 +465,24 @@ class Voter:
             states = self._prepare_and_cast(attempt, request)
         if not (states and wait):
             return
-        saved, unsaved = states
+        saved, unsaved, origins = states
         is_last = sum(part["vote"] != "yes" for part in duties["turn"]["participants"]) == 1
         if await self._settle(attempt, saved, now() + wait, is_last=is_last):
-            if self.is_exposed:
-                self._overlap.commit(attempt.txn, self._unsaved, unsaved)
-            self.saved, self._unsaved = saved, unsaved
+            self.saved, self.unsaved = saved, unsaved
+            self.origins = origins if self.origins is None else compose(self.origins, origins)
 
     def _prepare_and_cast(
         self, attempt: Attempt, request: TxnRequest
-    ) -> tuple[bytes, bytes] | None:
-        """Cast a vote. After a yes, return the next saved state and the step's next state."""
+    ) -> tuple[bytes, bytes, Origins] | None:
+        """Cast a vote. After a yes, return the saved state, and the step's with its origins."""
+        is_saved = self.unsaved == self.saved
         try:
-            saved = self._change(self.saved, request)
-            unsaved = saved if self._unsaved == self.saved else self._change(self._unsaved, request)
+            saved, origins = self._change(
+                self.saved, request, is_traced=self.is_exposed and is_saved
+            )
+            unsaved = saved
+            if not is_saved:
+                unsaved, origins = self._change(self.unsaved, request, is_traced=self.is_exposed)
         except Exception as error:
             if not isinstance(error, VoteNo):
                 self._own.check()
@@ -477,7 +498,7 @@ class Voter:
             self._cast("POST", attempt, {}, json.dumps({"reason": _one_line(reason)}).encode())
             return None
         self._vote_yes(attempt, saved)
-        return saved, unsaved
+        return saved, unsaved, origins
 
     def _vote_yes(self, attempt: Attempt, state: bytes) -> None:
         own = self._own
@@ -559,7 +580,8 @@ class Voter:
         if newest.txn != attempt.txn:
             raise OwnershipLost(f"version {newest.number} must be loaded first")
         own._by_txn = (newest.number, own._last_save)
-        own._at(newest.number, answer.headers["Hawser-Seen"], state)
+        with own._known.unless_loaded():
+            own._at(newest.number, answer.headers["Hawser-Seen"], state)
         return True
 
 
@@ -575,16 +597,3 @@ def _one_line(text: str) -> str:
     """Truncate a reason and remove control characters, so that a node accepts it."""
     printable = "".join(c if c.isprintable() else " " for c in text)
     return printable.encode()[:MAX_REASON].decode(errors="ignore").strip() or "for no reason given"
-
-
-def _overwrites(before: Any, after: Any, now: Any) -> bool:
-    """Report whether a number or text that a transaction has changed was changed again.
-
-    Lists are changed in place.
-    """
-    if all(isinstance(value, dict) for value in (before, after, now)):
-        return any(
-            _overwrites(before[key], after[key], now[key])
-            for key in before.keys() & after.keys() & now.keys()
-        )
-    return not isinstance(after, (dict, list)) and before != after != now

@@ -26,6 +26,7 @@ from .._tasks.scheduler import spawn
 from .._workers.health import HealthMonitor
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import VOTES, Claimer, Grant, Topic, checked_grace, postpone
+from .conflicts import Conflicts
 from .full_inbox import FullInboxes, Slot, StepGivenUp
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
@@ -44,6 +45,7 @@ MAX_ASKING = 500
 # The min seconds between two places beyond that number. They go to saves that cannot be given up,
 # and would otherwise keep all slots from their own recipient.
 EXTRA_PLACE_INTERVAL = 10.0
+MAX_CONFLICTED = 10_000  # the agents whose conflicts a worker remembers between claims
 
 
 class Worker:
@@ -91,6 +93,8 @@ class Worker:
         self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
         self._inboxes = FullInboxes(prefix)
+        # By agent, the conflicts of steps that have committed and then failed. The oldest is first.
+        self._conflicts: dict[str, Conflicts] = {}
         # The open questions and waiting saves of each step that has no slot.
         self._asking = collections.Counter[Grant]()
         self._waiting_saves = 0
@@ -224,6 +228,20 @@ class Worker:
         finally:
             self._finish(grant)
 
+    @contextlib.contextmanager
+    def _conflicts_of(self, agent: str) -> Iterator[Conflicts]:
+        """Lend a claim the agent's conflicts, so that the retry of a step does not pay again."""
+        with self._changed:
+            conflicts = self._conflicts.pop(agent, None) or Conflicts()
+        try:
+            yield conflicts
+        finally:
+            with self._changed:
+                if conflicts:
+                    self._conflicts[agent] = conflicts
+                if len(self._conflicts) > MAX_CONFLICTED:
+                    del self._conflicts[next(iter(self._conflicts))]
+
     async def _run_agent(self, grant: Grant) -> None:
         """Run an agent's steps or votes, and postpone the agent if necessary."""
         is_vote = grant.reason == "vote"
@@ -235,10 +253,12 @@ class Worker:
             inboxes=self._inboxes,
         )
         try:
-            runner = DueRunner(grant, self._step, slot, **self._options)
-            if is_vote:
-                await runner.vote(self._has_free_slot)
-            elif (delay := await runner.serve()) is not None:
+            with self._conflicts_of(grant.own.name) as conflicts:
+                runner = DueRunner(grant, self._step, slot, conflicts, **self._options)
+                if is_vote:
+                    await runner.vote(self._has_free_slot)
+                delay = None if is_vote else await runner.serve()
+            if delay is not None:
                 postpone(grant.own, delay)
         except StepGivenUp as end:
             # Only a claim's first postponement can count a failure, and only with a delay.

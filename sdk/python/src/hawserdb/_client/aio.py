@@ -35,10 +35,11 @@ from typing import (
     overload,
 )
 
-from .._agents.question import QuestionCall, Questions
+from .._agents.question import Questions
 from .._agents.registry import AsyncService, Registration
 from .._agents.run import Runner, Turn, is_transient, require_functions
 from .._agents.serve import ServeTurn
+from .._agents.step_call import StepCall
 from .._agents.transact import TIMEOUT, Committed, TxnInfo, transact
 from .._agents.votes import TxnRequest
 from .._agents.worker import GRACE, STEP_LIMIT, Worker
@@ -49,6 +50,7 @@ from .._store.agent import Agent, Owned
 from .._store.effect import Policy, Scalar, bind
 from .._store.message import Message
 from .._store.receipt import GRACE_PERIOD
+from .._store.step import current_scope
 from .._store.stream_sender import sender_of
 from .._store.stream_writer import Encoded, StreamWriter
 from .._store.streams import StreamEvent, StreamReader
@@ -158,11 +160,15 @@ async def _transact(
     payloads: Mapping[str, Any],
     timeout: float,
     once_id: str | None,
+    call: StepCall,
     interrupt: Interrupt | None = None,
 ) -> dict[str, int]:
-    """Await a transaction. A call that is cancelled while it waits for its id begins nothing."""
-    call = transact(db, payloads, timeout, once_id, interrupt)
-    return await (_poll(call) if once_id else _run(call, leave=True))
+    """Await a transaction.
+
+    A call that is cancelled while it waits for its id, or for its step's save, begins nothing.
+    """
+    work = transact(db, payloads, timeout, once_id, call, interrupt)
+    return await (_poll(work) if once_id or call.has_scope else _run(work, leave=True))
 
 
 async def _throttle(writer: StreamWriter) -> None:
@@ -454,24 +460,23 @@ class AsyncTurn(Generic[S]):
         self.sync.state = state
 
     @contextlib.asynccontextmanager
-    async def _allow_transactions(self, *, is_operand: bool = True) -> AsyncIterator[None]:
-        """Allow transactions during a block.
-
-        ``is_operand`` means that its result may be the operand of a ``+=``.
-        """
-        if self.sync._voter:
-            self.sync._voter.open(self.sync._checked_state(), is_operand=is_operand)
+    async def _allow_transactions(self, *, is_receive: bool = False) -> AsyncIterator[None]:
+        """Allow transactions during a block."""
+        state = self.sync._state
+        state.begin_wait(is_receive=is_receive)
         try:
             yield
         finally:
+            state.end_wait()
             await self._resume()
 
     async def _resume(self) -> None:
-        voter = self.sync._voter
-        if voter:
+        """Apply the commits on the event loop, where no other task of the step is running."""
+        state = self.sync._state
+        if state.voter:
             with self.sync._waiting("a transaction"):
-                await _run(voter.close())
-            block(self.sync._resume())  # this does not wait, because the voter is closed
+                while not state.try_to_resume():
+                    await _run(state.close())
 
     async def wait(
         self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any
@@ -484,37 +489,24 @@ class AsyncTurn(Generic[S]):
             async with self._allow_transactions():
                 return await (call(*args) if callable(call) else call)
         voter, head = self.sync._voting(), self.agent.head
-        async with self._allow_transactions(is_operand=False):
-            with self.sync._waiting("a transaction"):
+        async with self._allow_transactions():
+            with self.sync._awaiting_commit():
                 return await _poll(voter.await_change(head))
 
-    @overload
-    async def transact(
-        self,
-        payloads: Mapping[str, Any],
-        *,
-        timeout: float = TIMEOUT,
-        id: str,
-    ) -> Committed: ...
-    @overload
-    async def transact(
-        self,
-        payloads: Mapping[str, Any],
-        *,
-        timeout: float = TIMEOUT,
-        id: str | None = None,
-    ) -> dict[str, int]: ...
     async def transact(
         self,
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
         id: str | None = None,  # noqa: A002
-    ) -> dict[str, int]:
+    ) -> Committed:
         """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
-        async with self._allow_transactions(is_operand=False):
-            with self.sync._transacting() as interrupt:
-                return await _transact(self.sync.agent._db, payloads, timeout, id, interrupt)
+        db = self.sync.agent._db
+        with StepCall(self.sync._caller_scope()) as call:
+            async with self._allow_transactions():
+                with self.sync._transacting() as interrupt:
+                    result = await _transact(db, payloads, timeout, id, call, interrupt)
+        return cast("Committed", result)
 
     @overload
     async def effect(
@@ -585,12 +577,10 @@ class AsyncTurn(Generic[S]):
 
         See :meth:`Turn.receive`.
         """
-        async with self._allow_transactions():
-            with self.sync._waiting("a message"):
-                message = await self.agent.receive(timeout=timeout)
-        if message:
-            self.sync._consume(message)
-        return message
+        async with self._allow_transactions(is_receive=True):
+            with self.sync._receiving():
+                message = await _poll(self.sync._next_message(timeout))
+        return self.sync._consume(message)
 
     async def ask(
         self, agent: str, question: Any, *, timeout: float | None = None
@@ -599,12 +589,10 @@ class AsyncTurn(Generic[S]):
 
         See :meth:`Turn.ask` for parameters, result and errors.
         """
-        call = QuestionCall()
-        try:
-            with self.sync._asking():
-                return await _poll(self.sync._questions._ask(call, agent, question, timeout))
-        finally:
-            call.is_abandoned = True
+        questions = self.sync._questions
+        with self.sync._asking(), questions.asking(agent, question) as call:
+            call.answer = await _poll(questions.answer_to(call, timeout))
+        return call.answer
 
     async def stream(self, value: Any) -> None:
         """Append a value to the agent's output stream.
@@ -638,9 +626,12 @@ class AsyncTurn(Generic[S]):
 
         See :meth:`Turn.save` for details and errors.
         """
-        await self._resume()
-        # A cancelled step must not run again while its save is in flight.
-        await _run(self.sync._save_now())
+        if self.sync._step.in_flight:
+            await _poll(self.sync._await_transactions(), leave=False)
+        with self.sync._state.saving():
+            await self._resume()
+            # A cancelled step must not run again while its save is in flight.
+            await _run(self.sync._save_now())
 
 
 class AsyncServeTurn(AsyncTurn[S]):
@@ -914,7 +905,8 @@ class AsyncHawser:
         id: str | None = None,  # noqa: A002
     ) -> dict[str, int]:
         """Ask the owners of agents to change them together. See :meth:`Hawser.transact`."""
-        return await _transact(self.sync, payloads, timeout, id)
+        with StepCall(current_scope()) as call, call.calling():
+            return await _transact(self.sync, payloads, timeout, id, call)
 
     async def show_transaction(self, id: str) -> TxnInfo:  # noqa: A002
         """Look up a transaction. See :meth:`Hawser.show_transaction`."""

@@ -19,6 +19,7 @@ from .._agents.question import Questions
 from .._agents.registry import Registration, Service
 from .._agents.run import Runner, Turn, is_transient
 from .._agents.serve import ServeTurn
+from .._agents.step_call import StepCall
 from .._agents.transact import TIMEOUT, Committed, TxnInfo, show_transaction, transact
 from .._agents.votes import TxnRequest
 from .._agents.worker import GRACE, STEP_LIMIT, Worker
@@ -32,6 +33,7 @@ from .._store.agent import Agent, Client
 from .._store.hazards import warn_once
 from .._store.message import Message, Sender
 from .._store.several import Saving, save_all
+from .._store.step import current_scope
 from .._store.streams import MAX_STREAM_DAYS, ttl_millis
 from .._store.transaction import Transaction
 from .._store.watch import Watch
@@ -353,6 +355,8 @@ class Hawser:
                 "such as tags={agent: ['user=anna']}"
             )
         taggings = {agent: Tagging.of(tags.get(agent), order.get(agent)) for agent in states}
+        for agent in states:
+            agent._check_position()
         hazards = [(agent, hazard) for agent in states for hazard in agent._hazards()]
         versions = save_all(
             self,
@@ -604,7 +608,10 @@ class Hawser:
         """Ask the owners of agents to change them atomically.
 
         Each owner, in any language, gets its payload in ``prepare`` of :meth:`Hawser.run` and
-        votes. In a step, use :meth:`Turn.transact` instead.
+        votes. In a step whose own agent takes part, use :meth:`Turn.transact` instead.
+
+        Inside a step, an effect of a step, or a durable step, a call without an ``id`` commits
+        once, however often that step is repeated.
 
         Args:
             payloads: The payload for each agent, by name.
@@ -614,19 +621,21 @@ class Hawser:
                 (seven days by default), and ends at a restore from a backup.
 
         Returns:
-            The number of each agent's new version, by name. With an ``id``, the dict is a
-            :class:`Committed`, which has the attribute ``repeated``.
+            The number of each agent's new version, by name. In a step or with an ``id``, the dict
+            is a :class:`Committed`, which has the attribute ``repeated``.
 
         Raises:
             Aborted: An owner voted no, or did not vote in time. Nothing is changed.
-            OutcomeUnknown: The transaction may have committed. With an ``id``, repeat the call.
+            OutcomeUnknown: The transaction may have committed. In a step or with an ``id``, repeat
+                the call.
             Undone: A rollback has undone the commit of this ``id``.
             HawserError: With the code ``"request_mismatch"``, if the ``id`` belongs to other agents
                 or payloads.
             NotFound: One of the agents does not exist.
             Invalid: ``timeout`` is out of range, or ``id`` is not valid.
         """
-        return block(transact(self, payloads, timeout, id))
+        with StepCall(current_scope()) as call, call.calling():
+            return block(transact(self, payloads, timeout, id, call))
 
     def show_transaction(self, id: str) -> TxnInfo:  # noqa: A002
         """Look up a transaction of :meth:`Hawser.transact`.

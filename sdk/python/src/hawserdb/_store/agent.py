@@ -35,9 +35,10 @@ from .._transport.interrupt import Interrupt
 from .._transport.transfer import CHUNK_SIZE
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
-from .hazards import SCHEMA_DROPPED, SKIPPED, KnownVersion, warn_once
+from .hazards import SCHEMA_DROPPED, KnownVersion, warn_once
 from .message import ANSWERS, NO_MESSAGES, Message, Messages, Sender
 from .several import Change, Saving, save_all, save_change, takes_deltas, time_for
+from .step import KEEP_COMMITS
 from .stream_writer import StreamWriter
 from .streams import URL_TTL, StreamReader, StreamURL, sign
 
@@ -198,7 +199,9 @@ class Agent:
             [m.number for m in consume],
             [(to, _state.encode(payload)[0], {}) for to, payload in send],
         )
-        hazards = self._hazards(schema, overwrite)
+        if not overwrite:
+            self._check_position()
+        hazards = self._hazards(schema)
         version = self._save_encoded(
             data,
             content_type,
@@ -212,18 +215,15 @@ class Agent:
             warn_once(self, hazard)
         return version
 
-    def _hazards(self, schema: str | None = None, overwrite: bool = False) -> list[str]:
+    def _hazards(self, schema: str | None = None) -> list[str]:
         """Return the warnings to log if the program's next save succeeds."""
-        hazards = []
-        if self._has_skipped() and not overwrite:
-            hazards.append(SKIPPED)
-        if self._known.schema and schema is None:
-            hazards.append(SCHEMA_DROPPED)
-        return hazards
+        return [SCHEMA_DROPPED] if self._known.schema and schema is None else []
 
-    def _has_skipped(self) -> bool:
-        """Report whether a claim has moved the handle away from the program's last version."""
-        return False
+    def _check_position(self) -> None:
+        """Raise Conflict if the handle is ahead of the state that the program has loaded or saved.
+
+        Only a claim or a vote can move a handle in that way.
+        """
 
     def _save_encoded(
         self,
@@ -236,10 +236,12 @@ class Agent:
         messages: Messages = NO_MESSAGES,
         hints: Sequence[tuple[int, int]] = (),
         tagging: Tagging | None = None,
+        commits: Mapping[str, str] = KEEP_COMMITS,
     ) -> Version:
         """Save bytes of any content type, as :meth:`save` does.
 
-        ``hints`` are passed to :meth:`SaveCache.delta`.
+        ``hints`` are passed to :meth:`SaveCache.delta`. ``commits`` are the headers that keep or
+        forget the commits of the agent's step.
         """
         if overwrite and messages:
             raise Invalid("cannot overwrite in a save with messages: load the agent, then save")
@@ -249,6 +251,7 @@ class Agent:
             "Repr-Digest": f"sha-256=:{base64.b64encode(digest).decode()}:",
             "Hawser-Instance": self._db.instance,
             **header_of(labels),
+            **commits,
         }
         if tagging:
             headers |= tagging.headers()
@@ -257,7 +260,16 @@ class Agent:
 
         def write() -> Version:
             if messages:
-                saving = Saving(self, data, content_type, labels or {}, schema, messages, tagging)
+                saving = Saving(
+                    self,
+                    data,
+                    content_type,
+                    labels or {},
+                    schema,
+                    messages,
+                    tagging,
+                    commits=commits,
+                )
                 change = self._change(data, digest, hints) if takes_deltas(self._db) else None
                 if change:
                     return save_change(self._db, saving, change)
@@ -290,6 +302,7 @@ class Agent:
             overwrite=overwrite,
             messages=messages,
             tagging=tagging,
+            commits=commits,
         )
 
     def _change(
@@ -376,7 +389,7 @@ class Agent:
     def _at(self, head: int, seen: str | None, state: bytes = b"", schema: str = "") -> None:
         """Record the version on which the next save builds, and its state if known."""
         self.head, self._seen, self._lost = head, seen, None
-        self._known.record(head, schema)
+        self._known.record(head, schema, seen)
         self._cache.keep(head, state, may_search=self._may_search(state))
 
     def _may_search(self, base: bytes) -> bool:
@@ -478,7 +491,9 @@ class Agent:
         query: dict[str, Any] = filter_of(label)
         if version is not None:
             query["version"] = version
-        return block(self._fetch(read, query, unless, wait))
+        state = block(self._fetch(read, query, unless, wait))
+        self._known.is_loaded |= not query
+        return state
 
     async def _fetch(
         self,
@@ -530,7 +545,7 @@ class Agent:
                 self._taken = 0  # a rollback to a cut may have returned messages
             self._at(number, answer._fields.get("hawser-seen"), answer.body, schema)
         elif number == self.head:
-            self._known.record(number, schema)
+            self._known.record(number, schema, self._seen)
         return state
 
     def _newest_size(self) -> int:
@@ -588,6 +603,7 @@ class Agent:
             NotFound: The agent does not exist.
             Fenced: Another process owns the agent.
         """
+        self._check_position()
         if self.head == 0:
             with contextlib.suppress(*[NotFound] if purge else []):
                 info = self.show()
@@ -686,6 +702,7 @@ class Agent:
             Conflict: Another writer has saved since the last load.
             Fenced: Another process owns the agent.
         """
+        self._check_position()
         if self.head == 0:
             info = self.show()
             self.head = info.version.number if info.version else info.head
@@ -1066,8 +1083,8 @@ class Agent:
     ) -> Iterator[Owned]:
         """Own the agent during a ``with`` block. No other process can write to it in that time.
 
-        The claim starts at the newest version, so load inside the block. A save that overwrites
-        versions after this handle's last load logs a warning, once per agent.
+        Load inside the block. If another writer has saved since this handle's last load or save,
+        a save in the block raises :class:`Conflict` until the program loads again.
 
         >>> with agent.claim() as own:
         ...     state = own.load(default={"step": 0})
@@ -1096,7 +1113,7 @@ class Agent:
 class Owned(Agent):
     """A handle for an agent that this process owns, from :meth:`Agent.claim`.
 
-    It starts at the newest version.
+    It starts at the newest version, but does not save over a version that the program has missed.
     """
 
     def __init__(self, db: Client, hold: Hold, known: KnownVersion | None = None) -> None:
@@ -1121,8 +1138,20 @@ class Owned(Agent):
         number, last_save = self._by_txn
         return last_save if number == self.head else self.head
 
-    def _has_skipped(self) -> bool:
-        return self._known.number not in (None, self.head)
+    def _check_position(self) -> None:
+        known = self._known
+        newest = self.hold._grant.get("version") if self.head == self.hold._grant["head"] else None
+        is_still_missing = (
+            known.number == 0 and self.head == self.hold._grant["head"] and not newest
+        )
+        if is_still_missing or not known.differs_from(self.head, self._seen):
+            return
+        error = Conflict(
+            f"agent {self.name!r} is at version {self.head}, "
+            f"but the program last loaded or saved version {known.number}"
+        )
+        error.head, error.version = self.head, Version.of(newest) if newest else None
+        raise error
 
     def _newest_size(self) -> int:
         grant = self.hold._grant

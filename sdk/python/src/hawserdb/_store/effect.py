@@ -31,6 +31,7 @@ from .effect_stream import EffectStream
 from .handle import Handle
 from .message import payload_of
 from .receipt import Receipt, Stage, receipts_of
+from .step import in_effect
 
 Scalar = TypeVar("Scalar", bool, int, float, str, bytes, None)
 """The types that the journal returns unchanged.
@@ -155,7 +156,8 @@ class _Effect:
         receipt.stage = Stage.NOTHING
         stream = EffectStream(self._name)
         try:
-            result = await stream.call(call, entry["key"])
+            with in_effect(self._agent, self._name):
+                result = await stream.call(call, entry["key"])
         except NotCalled:
             receipt.stage = Stage.NOT_CALLED
             raise

@@ -1,31 +1,24 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Warns of saves that succeed, but may have lost data."""
+"""Tracks the version that a program knows, and warns of saves that may have lost data."""
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import threading
 import weakref
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
 
 from .handle import Handle
 
 log = logging.getLogger("hawserdb")
 
-SKIPPED = (
-    "a save may have overwritten versions that were saved between the last load and the claim; "
-    "call load() inside the claim"
-)
 SCHEMA_DROPPED = (
     "a save has dropped the schema of the previous version, so a migration may run again; "
     'pass schema= to save(), or use transaction(), which keeps it; schema="" removes it silently'
-)
-CHANGED_AGAIN = (
-    "a step has changed a field that a transaction changed during the step's wait; if the step "
-    "used a value from before the wait, it has overwritten the transaction; "
-    "read turn.state after the wait"
 )
 MAX_AGENTS = 100  # per client and hazard; further agents are not logged
 
@@ -40,10 +33,26 @@ class KnownVersion:
 
     number: int | None = None
     schema: str = ""
+    seen: str | None = None
+    is_loaded: bool = False
+    """Whether the program itself has loaded the version, and not a runner."""
 
-    def record(self, number: int, schema: str = "") -> None:
+    def record(self, number: int, schema: str = "", seen: str | None = None) -> None:
         """Record a version, or with the number 0, that the agent does not exist."""
-        self.number, self.schema = number, schema
+        self.number, self.schema, self.seen, self.is_loaded = number, schema, seen, False
+
+    def differs_from(self, number: int, seen: str | None) -> bool:
+        """Report whether the program knows another version. A restored cluster reuses numbers."""
+        generations = {each.partition(".")[0] for each in (self.seen, seen) if each}
+        return self.number is not None and (self.number != number or len(generations) > 1)
+
+    @contextlib.contextmanager
+    def unless_loaded(self) -> Iterator[None]:
+        """Ignore a commit that a block records, if the program has loaded an earlier state."""
+        before = asdict(self)
+        yield
+        if before["is_loaded"]:
+            vars(self).update(before)
 
 
 def warn_once(agent: Handle, hazard: str, *, max_agents: int = MAX_AGENTS) -> None:

@@ -24,6 +24,7 @@ from .._transport.exchange import Answer
 from .._transport.http import BYTES_PER_SECOND, INBOX_WAIT
 from .handle import Handle
 from .message import NO_MESSAGES, Messages, part_of
+from .step import KEEP_COMMITS
 
 MAX_LOADED = 1000  # states per response
 # The number of large states that are hashed in parallel. Hashing dominates the time, and releases
@@ -61,6 +62,8 @@ class Saving:
     messages: Messages = NO_MESSAGES
     tagging: Tagging | None = None
     if_missing: Sequence[str] = ()
+    commits: Mapping[str, str] = field(default_factory=lambda: KEEP_COMMITS)
+    """The headers that keep or forget the commits of the agent's step, if it is saved alone."""
 
     def head(self) -> dict[str, Any]:
         """Return the JSON header that precedes the state in the request."""
@@ -147,7 +150,7 @@ def _post_whole(
 def _headers(db: Connection, savings: Sequence[Saving]) -> dict[str, str]:
     headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
     if len(savings) == 1:
-        headers |= savings[0].agent._claim_headers
+        headers |= {**savings[0].agent._claim_headers, **savings[0].commits}
     if not all(saving.messages.waits_for_inbox for saving in savings):
         headers[INBOX_WAIT] = "false"
     return headers

@@ -24,6 +24,7 @@ from collections.abc import Callable, Iterable, Iterator, KeysView, Sequence, Se
 from typing import Any, NamedTuple, Protocol
 
 from ..._engine.labels import MAIN
+from ..._store.step import current_scope, in_scope
 from .._concurrency.tasks import branch_of_caller
 from .._driver import contract
 from .._driver.branch_labels import BranchLabels, task_or_thread
@@ -356,7 +357,7 @@ def _wrap_submit() -> None:
         context = context_of_run()
         if not context or _has_own_interpreters(pool):
             return submit(pool, function, *args, **kwargs)
-        parent = _parent_in(context)
+        parent, scope = _parent_in(context), current_scope()
         label = parent.begin(*_unwrap_call(function, (*args, kwargs))) if parent else ""
 
         def call_in_run() -> Any:
@@ -364,7 +365,7 @@ def _wrap_submit() -> None:
             labels: Any = parent.labels.by_caller if parent else {}
             labels[thread] = label
             try:
-                with setting(_submitted_by, context):
+                with setting(_submitted_by, context), in_scope(scope):
                     contract.note_resume()
                     return function(*args, **kwargs)
             except BaseException as error:

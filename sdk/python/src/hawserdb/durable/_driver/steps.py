@@ -31,6 +31,7 @@ from ..._engine.operation import AgentStep, Deadline, Kind, Operation, Origin, S
 from ..._engine.records import StepRecord, has_due_time, has_result
 from ..._engine.scope import StepState
 from ..._engine.step import ended as record_of
+from ..._store.step import Scope, in_scope
 from ..._tasks.calls import in_thread
 from .._concurrency.futures import fire
 from .._concurrency.parking import parked
@@ -50,6 +51,7 @@ from .mailbox import MESSAGES, SourceWait
 from .pauses import Pause
 from .policy import FAILURES, Policy, is_final
 from .suspension import intervals_of
+from .transactions import DurableStep
 
 T = TypeVar("T")
 
@@ -473,10 +475,13 @@ class Step:
     async def _make_attempt(self, call: commands.Call) -> CallResult | None:
         """Call the step's function once. Return None if a cancellation has stopped the call."""
         execution = self._execution
-        with execution.attempt(self.key, self.policy.timeout or LIMIT) as self._attempt:
+        step = DurableStep(execution, self.key)
+        limit = self.policy.timeout or LIMIT
+        with execution.attempt(self.key, limit) as self._attempt, in_scope(Scope(step)):
             ended = await self._invoke()
         attempt = self._attempt
         error = ended[1] if isinstance(ended, tuple) else None
+        step.has_finished = isinstance(ended, tuple) and error is None
         if attempt.scope:
             attempt.labels.warn_of_timeouts(MAIN)
         if attempt.scope and error is not None:

@@ -17,6 +17,7 @@ from ..._base.version import header_of
 from ..._codec import state as _state
 from ..._store.agent import Agent, _UnconfirmedSave
 from ..._store.message import Messages
+from ..._store.step import KEEP_COMMITS
 
 FAN_IN = 16  # the number of appends of one level that are merged into one append of the next level
 MAX_MERGED = 4 << 20  # bytes; an append of this size is not merged again
@@ -94,7 +95,12 @@ class Appender:
         self._is_supported = True  # false if the nodes are too old to accept appends
 
     def save(
-        self, agent: Agent, state: Document, labels: Mapping[str, str], messages: Messages
+        self,
+        agent: Agent,
+        state: Document,
+        labels: Mapping[str, str],
+        messages: Messages,
+        commits: Mapping[str, str] = KEEP_COMMITS,
     ) -> None:
         """Save a document as the next version. The errors are those of :meth:`Agent.save`."""
         chain = self._chain
@@ -107,7 +113,7 @@ class Appender:
                 2 * state.unchanged >= chain[-1].size and state.size - state.unchanged <= MAX_TAIL
             ):
                 base, keep, level = self._choose_base(state.size)
-                if self._append(agent, state, chain[base], keep, labels, messages):
+                if self._append(agent, state, chain[base], keep, labels, messages, commits):
                     chain[base].shared = keep
                     del chain[base + 1 :]
                     return self._add(agent.head, state, level)
@@ -117,7 +123,9 @@ class Appender:
                 # all versions before it. Try again with the newest version as the base.
                 del chain[:-1]
                 chain[0].level = FINAL
-        agent._save_encoded(state.read(), _state.JSON, labels=labels, messages=messages)
+        agent._save_encoded(
+            state.read(), _state.JSON, labels=labels, messages=messages, commits=commits
+        )
         chain.clear()
         return self._add(agent.head, state, FINAL)
 
@@ -152,6 +160,7 @@ class Appender:
         keep: int,
         labels: Mapping[str, str],
         messages: Messages,
+        commits: Mapping[str, str],
     ) -> bool:
         """Send an append. Return False if the node needs another base or the whole state."""
         tail = state.read(keep)
@@ -165,6 +174,7 @@ class Appender:
             "Hawser-Base-Digest": base.digest,
             "Hawser-Instance": agent._db.instance,
             **header_of(labels),
+            **commits,
         }
         try:
             answer = agent._write("POST", tail, headers, path="append/", query=query)

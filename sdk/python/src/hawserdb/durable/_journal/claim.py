@@ -22,6 +22,7 @@ from ..._client.client import client_of
 from ..._leases.hold import Hold
 from ..._store.agent import Owned
 from ..._store.message import NO_MESSAGES, Messages
+from ..._store.step import KEEP_COMMITS
 from .._concurrency.futures import Latch, fire
 from .appends import Appender, Document
 from .running import RunningSteps
@@ -78,6 +79,7 @@ class Claim:
         self._labels: Mapping[str, str] | None = None  # the labels of the last save
         self._lock = threading.Lock()  # allows only one save or new claim at a time
         self._sent = ""  # the SHA-256 of the last state that was sent
+        self._commits = KEEP_COMMITS  # the headers of that save
         self._saved: str = granted.get("sha256", "")  # the SHA-256 of the state at own.head
         self._appender = Appender()
         self._due = math.inf
@@ -89,14 +91,16 @@ class Claim:
         messages: Messages = NO_MESSAGES,
         *,
         is_last: bool = False,
+        commits: Mapping[str, str] = KEEP_COMMITS,
     ) -> None:
         """Save a state, and retry during an outage for up to ``linger`` seconds.
 
         Raise OwnershipLost if another process has taken the run. With ``is_last``, the same request
-        gives up the run, if the nodes support that.
+        gives up the run, if the nodes support that. ``commits`` are the headers that keep or forget
+        the commits of the run's steps.
         """
         with self._lock:
-            self._sent = data.digest().hex()
+            self._sent, self._commits = data.digest().hex(), commits
             sent_at, own = now(), self.own
             ends_lease = is_last and self.can_end_lease
             own._claim_headers = {"Hawser-End-Lease": own.hold.lease} if ends_lease else {}
@@ -172,7 +176,7 @@ class Claim:
         A parent run that misses the message about its child's end still learns of it by polling.
         """
         try:
-            self._appender.save(self.own, data, labels, messages)
+            self._appender.save(self.own, data, labels, messages, self._commits)
         except HawserError as error:
             present = messages.consume
             if error.code == "message_gone":

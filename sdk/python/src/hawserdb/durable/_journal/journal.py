@@ -20,7 +20,7 @@ from ..._base.version import FINISHED
 from ..._client.client import Hawser, client_of
 from ..._codec.values import Values
 from ..._engine import kinds
-from ..._engine.records import StepRecord
+from ..._engine.records import StepRecord, has_result
 from ..._engine.state import (
     AskedEntry,
     Parent,
@@ -36,6 +36,7 @@ from ..._engine.state import (
 from ..._leases.takeover import follows_expired_claim
 from ..._store.agent import Agent, Owned
 from ..._store.message import Messages
+from ..._store.step import FORGET_COMMITS, forget_scopes
 from ..._workers.queue import LISTEN, Grant
 from ..limit import limit_labels
 from .appends import Document
@@ -98,6 +99,7 @@ STABLE = (
 # this many seconds, the start is saved, so that the run's status shows the step.
 SHORT_ATTEMPT = 0.1
 MAX_BUFFERED = 200  # the max number of unread messages that move from the inbox into the state
+MAX_FORGOTTEN = 32  # the max number of scopes whose commits one save forgets
 
 
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
@@ -323,6 +325,8 @@ class Journal:
         self.last_message = 0  # the number of the last message that was copied into the state
         self.stream: Flushable | None = None
         """The run's output stream, once this process has used it. Each save flushes it first."""
+        self.scopes: dict[str, str] = {}
+        """The scopes of the steps that have transacted, by key, until a save forgets them."""
         self._saving = threading.Lock()
         self._has_notified = False  # whether a save has told the parent run that this run has ended
         self._changes = 0  # the number of calls of save
@@ -513,6 +517,13 @@ class Journal:
         if now() > began + SHORT_ATTEMPT and key in self._records.running:
             self.save()
 
+    def save_attempts(self) -> None:
+        """Return once the records of all running steps are saved, and no save is in flight."""
+        with self._saving:
+            is_saved = not self._unsaved_attempt[0]
+        if not is_saved:
+            self.save()
+
     def ask(
         self,
         kind: str,
@@ -601,19 +612,32 @@ class Journal:
                 labels = self._labels()
                 consumed = [*self.consumed]
                 has_failed = labels[STATUS] == WAITING and kinds.open_failure(self.questions)
+                ended = self._ended_scopes()
                 self._update_document()
+            commits = FORGET_COMMITS if FINISHED in labels else forget_scopes(ended.values())
             try:
                 notices = self._notices() if has_failed or FINISHED in labels else []
                 self.claim.save(
-                    self._document, labels, Messages(consumed, notices), is_last=is_last
+                    self._document,
+                    labels,
+                    Messages(consumed, notices),
+                    is_last=is_last,
+                    commits=commits,
                 )
             except BaseException:
                 self._has_changed = True
                 raise
             with self.changing:
                 del self.consumed[: len(consumed)]
+                for key in ended:
+                    del self.scopes[key]
             self._saved = change
             self._has_notified |= bool(notices)
+
+    def _ended_scopes(self) -> dict[str, str]:
+        """Return scopes whose steps have a result. A retry of the run repeats a failed step."""
+        ended = [key for key in self.scopes if has_result(self._records.get(key) or {})]
+        return {key: self.scopes[key] for key in ended[:MAX_FORGOTTEN]}
 
     def _update_document(self) -> None:
         """Write all changes into the bytes that the next save sends."""
