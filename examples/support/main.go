@@ -81,7 +81,8 @@ func answer(c *client.Client) agent.Step[conversations] {
 		}
 		// Model calls are expensive. The effect records the result, so a process that repeats this
 		// step after a crash does not call the model again.
-		e.Answer, err = client.EffectJSON(ctx, t, fmt.Sprint("message-", m.Number), hawser.OnUnknownRetry, func(ctx context.Context, _ string) (string, error) {
+		id := fmt.Sprint("message-", m.Number, "/", m.SentAt.UnixNano())
+		e.Answer, err = client.EffectJSON(ctx, t, id, hawser.OnUnknownRetry, func(ctx context.Context, _ string) (string, error) {
 			return model(ctx, said, e)
 		})
 		if err != nil {
