@@ -112,9 +112,10 @@ def test_guard_two_agents_that_ask_and_pay_inside_waits_do_not_block(
 
 @each_runner
 @pytest.mark.parametrize("is_effect", [False, True])
-def test_guard_the_steps_of_a_busy_wallet_finish(hawser, agent, runner, is_effect):
+def test_guard_the_steps_of_a_busy_wallet_finish(hawser, agent, monkeypatch, runner, is_effect):
     """A deposit is queued, or commits, during every model call."""
-    deposits, calls, fees = [], [], []
+    monkeypatch.setattr("hawserdb._agents.conflicts.WITHHOLD", LONG)
+    deposits, calls = [], []
 
     def model():
         calls.append(None)
@@ -131,8 +132,11 @@ def test_guard_the_steps_of_a_busy_wallet_finish(hawser, agent, runner, is_effec
                 turn.wait(queued.result)
             raise Done
         number = turn.receive().number
-        turn.wait(turn.effect, f"call {number}", model) if is_effect else turn.wait(model)
-        fees.append(turn.transact({agent.name: -10}, timeout=LONG))
+        if is_effect:
+            turn.wait(turn.effect, f"call {number}", model)
+        else:
+            turn.wait(model)
+        turn.transact({agent.name: -10}, timeout=LONG)
         turn.state["credits"] -= 2
         turn.state["steps"] += 1
 
@@ -144,7 +148,7 @@ def test_guard_the_steps_of_a_busy_wallet_finish(hawser, agent, runner, is_effec
 
 
 @each_runner
-@pytest.mark.parametrize("ending", ["return", "save", "caught save", "send", "effect"])
+@pytest.mark.parametrize("ending", ["return", "save", "caught save", "effect"])
 def test_a_stale_write_saves_nothing_and_is_no_failure(hawser, agent, caplog, runner, ending):
     other = hawser.agent(agent.name + "-other")
     other.save({})

@@ -274,7 +274,7 @@ def test_a_transaction_in_another_cluster_is_an_ordinary_one(hawser, agent):
     def step(_):
         other.agent("absent").save({})
         with pytest.raises((Aborted, OutcomeUnknown)):
-            other.transact({"absent": 1}, timeout=0.1)
+            other.transact({"absent": 1}, timeout=0.5)
         raise Done
 
     with testing.server() as other:

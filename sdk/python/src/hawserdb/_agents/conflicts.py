@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import collections
+from dataclasses import replace
 from typing import NamedTuple
 
 from .._base.errors import Invalid
@@ -90,7 +91,9 @@ class Conflicts:
         Raise Invalid if it could be a second commit of an earlier attempt's transaction.
         """
         if self._clash and txn not in self._requested:
-            agents = self._forgotten | {earlier.agents for earlier in self.unreached()}
+            # Equal transactions of parallel calls can be requested in any order.
+            others = {t for t in self.unreached() if replace(t, occurrence=txn.occurrence) != txn}
+            agents = self._forgotten | {other.agents for other in others}
             if txn.agents in agents or (messages, txn.digest) in self._saved:
                 raise Invalid(
                     f"{self._clash.text}, so the step was repeated; this transaction could pay a "
