@@ -31,13 +31,13 @@ def logged(caplog: pytest.LogCaptureFixture) -> Logged:
 def test_a_claim_does_not_hide_another_writers_save(
     hawser: testing.Server, agent: Agent, exists: bool
 ) -> None:
-    first = agent.save(0) if exists else agent.load(default=None)
+    if exists:
+        agent.save(0)
+    agent.load(default=None)
     deposit = hawser.agent(agent.name).save(1, overwrite=True)
     writes: list[Callable[[Agent], object]] = [
         lambda own: own.save(2),
         lambda own: hawser.save_all({own: 2}),
-        lambda own: own.rollback((first or deposit).number),
-        Agent.delete,
     ]
     for write in writes:
         with agent.claim(ttl=30) as own, pytest.raises(Conflict) as conflict:

@@ -128,14 +128,17 @@ class Turn(Generic[S]):
     def __init__(
         self,
         own: Owned,
-        state: StepState[S],
+        state: S,
         save: Callable[[Turn[S]], Awaitable[None]],
         limit: float | None,
-        conflicts: Conflicts,
-        save_first: Callable[[], None] = lambda: None,
+        ensure_version: Callable[[], None] = lambda: None,
+        *,
+        voter: Voter | None = None,
+        conflicts: Conflicts | None = None,
     ) -> None:
-        self._state = state
-        self._step = TurnStep(own, state, conflicts, save_first)
+        self._state = StepState(state, voter)
+        conflicts = Conflicts() if conflicts is None else conflicts
+        self._step = TurnStep(own, self._state, conflicts, ensure_version)
         self._scope = Scope(self._step)
         self.agent = own
         """The agent under the claim of this process."""
@@ -661,8 +664,9 @@ class Runner(Generic[S]):
                 self._begin_attempt(own),
                 save,
                 self._limit,
-                self._conflicts,
                 lambda: block(self._ensure_version(own)),
+                voter=self._voter,
+                conflicts=self._conflicts,
             )
             try:
                 with detector.stepping(is_retry=bool(self._last_error)), self._commits.attempt():
@@ -714,12 +718,12 @@ class Runner(Generic[S]):
             )
         self._generation = generation
 
-    def _begin_attempt(self, own: Owned) -> StepState[S]:
+    def _begin_attempt(self, own: Owned) -> S:
         """Return the state for a new attempt of a step."""
         withholding = self._conflicts.begin_attempt()
         if self._voter:
             self._voter.withhold(withholding)
-        return StepState(self._state_for_step(own), self._voter)
+        return self._state_for_step(own)
 
     async def _run_step(self, turn: Turn[S]) -> bool:
         """Run a step, and report whether it was the last. Raise StepConflict to repeat it."""

@@ -362,7 +362,8 @@ class DueRunner(Runner[S]):
             self._begin_attempt(own),
             functools.partial(self._save_unfinished, self.retries + 1),
             self._limit,
-            self._conflicts,
+            voter=self._voter,
+            conflicts=self._conflicts,
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
         turn._questions.waiting = self._slot.free

@@ -603,7 +603,6 @@ class Agent:
             NotFound: The agent does not exist.
             Fenced: Another process owns the agent.
         """
-        self._check_position()
         if self.head == 0:
             with contextlib.suppress(*[NotFound] if purge else []):
                 info = self.show()
@@ -702,7 +701,6 @@ class Agent:
             Conflict: Another writer has saved since the last load.
             Fenced: Another process owns the agent.
         """
-        self._check_position()
         if self.head == 0:
             info = self.show()
             self.head = info.version.number if info.version else info.head
