@@ -21,6 +21,7 @@ from hawserdb import Done, Hawser, Invalid
 from hawserdb._codec import delta as _delta
 from hawserdb._codec import identity as _identity
 from hawserdb._codec import layout as _layout
+from hawserdb._codec import plain as _plain
 from hawserdb._codec import save_cache as _save_cache
 from hawserdb._codec import state as _state
 from hawserdb._codec.crc32c import crc32c
@@ -91,7 +92,9 @@ def change(rng, state):
         value = shared
     keys = list(target) if isinstance(target, dict) else range(len(target))
     action, key = rng.randrange(6), rng.choice(keys) if keys else None
-    if key is None or action < 2:
+    if action < 2 and isinstance(target, dict) and "parts" in target:
+        target["text"] = value  # a new attribute of a Note would be refused
+    elif key is None or action < 2:
         target.append(value) if isinstance(target, list) else target.update(
             {f"n{rng.randrange(50)}": value}
         )
@@ -180,9 +183,9 @@ def messages(count):
 
 def test_a_save_encodes_and_sends_only_the_changes(hawser, agent, monkeypatch):
     state = {"step": 0, "agent": {"messages": messages(1000)}}
-    history, encoded, dumps = state["agent"]["messages"], [], _state._dumps
+    history, encoded, dumps = state["agent"]["messages"], [], _plain._dumps
     monkeypatch.setattr(
-        _state, "_dumps", lambda value: encoded.append(text := dumps(value)) or text
+        _plain, "_dumps", lambda value: encoded.append(text := dumps(value)) or text
     )
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         mine = client.agent(agent.name)
@@ -225,7 +228,7 @@ def test_a_change_by_another_thread_during_encoding_does_not_outlast_that_save(m
     cache, state, to_json = (
         SaveCache(),
         [{"busy": False, "text": "x" * 5000}],
-        _state.native_to_json,
+        _plain.native_to_json,
     )
 
     def interrupted(value):
@@ -233,7 +236,7 @@ def test_a_change_by_another_thread_during_encoding_does_not_outlast_that_save(m
         return to_json(value)
 
     with monkeypatch.context() as patch:
-        patch.setattr(_state, "native_to_json", interrupted)
+        patch.setattr(_plain, "native_to_json", interrupted)
         cache.encode(state)
     state[0]["busy"] = False
     assert cache.encode(state) == _state.encode(state)

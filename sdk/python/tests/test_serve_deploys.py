@@ -199,12 +199,12 @@ def test_an_object_that_was_stored_under_an_alias_keeps_its_fields():
     }
 
 
-def test_a_change_that_a_kept_alias_would_undo_is_not_saved():
+def test_a_stored_alias_does_not_undo_a_change():
     class Account(pydantic.BaseModel):
         paid: int = pydantic.Field(alias="amountPaid")
 
-    with pytest.raises(HawserError, match=r"state\.amountPaid, .* such as an alias"):
-        saved(Account, {"amountPaid": 0}, lambda account: setattr(account, "paid", 5))
+    found = saved(Account, {"amountPaid": 0}, lambda account: setattr(account, "paid", 5))
+    assert found == {"paid": 5}
 
 
 def test_a_state_without_unknown_fields_is_not_examined_at_saves(hawser, agent, monkeypatch):

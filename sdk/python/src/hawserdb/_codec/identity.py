@@ -1,29 +1,104 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Detects in-place changes of JSON values without encoding or copying them.
+"""Detects in-place changes of states without encoding or copying them.
 
-A snapshot holds a reference to every object in the values. The values are unchanged if each dict
-and list still contains the identical objects in the same order, because all other objects are
-immutable. Equality would not be enough: 1, 1.0 and True are equal, and so are 0.0 and -0.0, and
-dicts whose keys differ in order, but their JSON differs.
+A snapshot holds a reference to every object in the values. The values are unchanged if each
+container and instance still contains the identical objects in the same order, because all other
+objects are immutable. Equality would not be enough: 1, 1.0 and True are equal, and so are 0.0 and
+-0.0, and dicts whose keys differ in order, but their JSON differs.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import datetime
+import enum
 import itertools
 import operator
+import types
 import uuid
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from .per_class import per_class
+from .plain import is_record
+
 MAX_DEPTH = 64  # ends the walk of a circular value
 
-_CONTAINERS = frozenset({dict, list, tuple})
-_NATIVE = _CONTAINERS | {str, int, float, bool, type(None)}
-_SUPPORTED = _NATIVE | {datetime.datetime, datetime.date, datetime.time, uuid.UUID}
+_CONTAINERS = frozenset({dict, list, tuple, set, frozenset})
+_NATIVE = frozenset({dict, list, tuple, str, int, float, bool, type(None)})
+_IMMUTABLE = {bytes, datetime.datetime, datetime.date, datetime.time, datetime.timedelta, uuid.UUID}
 _flatten = itertools.chain.from_iterable
+
+
+@per_class
+def _attributes_of(cls: Any) -> tuple[str, ...] | None:
+    """Return the attributes that hold all contents of an instance, or None if they are unknown.
+
+    An immutable value has none.
+    """
+    is_decimal = (cls.__module__, cls.__name__) == ("decimal", "Decimal")  # a slow import
+    if cls in _IMMUTABLE or is_decimal or issubclass(cls, enum.Enum):
+        return ()
+    if not hasattr(cls, "__dataclass_fields__"):
+        is_model = hasattr(cls, "__pydantic_fields__")
+        return ("__dict__", "__pydantic_extra__", "__pydantic_private__") if is_model else None
+    members = {name: member for base in cls.__mro__[::-1] for name, member in vars(base).items()}
+    slots = [name for name, one in members.items() if isinstance(one, types.MemberDescriptorType)]
+    has_descriptors = any(
+        field.name not in slots and hasattr(members.get(field.name), "__get__")
+        for field in dataclasses.fields(cls)
+    )
+    if has_descriptors or not is_record(cls):
+        return None
+    return (*slots, *(["__dict__"] if "__dict__" in members else []))
+
+
+class _Instances(NamedTuple):
+    """Instances of one class, with the values of their attributes."""
+
+    cls: type
+    objects: list[Any]
+    attributes: dict[str, list[Any]]
+
+    def is_current(self) -> bool:
+        try:
+            return set(map(type, self.objects)) == {self.cls} and all(
+                are_identical(map(operator.attrgetter(name), self.objects), values)
+                for name, values in self.attributes.items()
+            )
+        except AttributeError:  # a slot was deleted
+            return False
+
+    def join(self, other: _Instances) -> _Instances:
+        both = {name: values + other.attributes[name] for name, values in self.attributes.items()}
+        return _Instances(self.cls, self.objects + other.objects, both)
+
+
+def _instances(level: list[Any], classes: Iterable[type]) -> list[_Instances] | None:
+    """Return the mutable instances of some classes, or None if their changes cannot be detected."""
+    found = []
+    for cls in classes:
+        names = _attributes_of(cls)
+        if names is None:
+            return None
+        if names:
+            objects = list({id(value): value for value in level if type(value) is cls}.values())
+            try:
+                values = {name: list(map(operator.attrgetter(name), objects)) for name in names}
+            except AttributeError:  # a slot is empty
+                return None
+            found.append(_Instances(cls, objects, values))
+    return found
+
+
+def _merge(groups: Iterable[_Instances]) -> list[_Instances]:
+    """Return one group for each class."""
+    merged: dict[type, _Instances] = {}
+    for group in groups:
+        merged[group.cls] = merged[group.cls].join(group) if group.cls in merged else group
+    return list(merged.values())
 
 
 def are_identical(these: Iterable[object], those: Iterable[object]) -> bool:
@@ -42,6 +117,7 @@ class Snapshot(NamedTuple):
     dicts: list[dict[str, Any]]
     values: list[Any]
     """The values of the dicts."""
+    instances: list[_Instances]
     is_native: bool
     """Whether the json module can encode the values without conversion."""
 
@@ -55,18 +131,20 @@ class Snapshot(NamedTuple):
         members: list[Any] = []
         dicts: list[dict[str, Any]] = []
         values: list[Any] = []
+        instances: list[_Instances] = []
         is_native = True
         for _ in range(MAX_DEPTH):
             kinds = set(map(type, level))
-            if not kinds <= _SUPPORTED:
+            groups = _instances(level, kinds - _NATIVE - _CONTAINERS)
+            if groups is None:
                 return None
             is_native = is_native and kinds <= _NATIVE
-            if kinds.isdisjoint(_CONTAINERS):
+            if not groups and kinds.isdisjoint(_CONTAINERS):
                 lengths = list(map(len, containers))
                 # Another thread may have resized a container.
                 is_consistent = sum(lengths) == len(members)
                 return (
-                    cls(containers, lengths, members, dicts, values, is_native)
+                    cls(containers, lengths, members, dicts, values, _merge(instances), is_native)
                     if is_consistent
                     else None
                 )
@@ -78,13 +156,15 @@ class Snapshot(NamedTuple):
                 list(_flatten(map(dict.values, mappings))),
                 list(_flatten(sequences)),
             )
-            if not set(map(type, keys)) <= {str}:
-                return None
+            has_text_keys = set(map(type, keys)) <= {str}
+            is_native = is_native and has_text_keys
+            instances += groups
             containers += mappings + sequences
             members += keys + items
             dicts += mappings
             values += children
-            level = children + items
+            level = children + items + ([] if has_text_keys else keys)
+            level += _flatten(column for group in groups for column in group.attributes.values())
         return None
 
     def is_current(self) -> bool:
@@ -93,6 +173,7 @@ class Snapshot(NamedTuple):
             list(map(len, self.containers)) == self.lengths
             and are_identical(_flatten(self.containers), self.members)
             and are_identical(_flatten(map(dict.values, self.dicts)), self.values)
+            and all(group.is_current() for group in self.instances)
         )
 
     def join(self, other: Snapshot) -> Snapshot:
@@ -103,9 +184,12 @@ class Snapshot(NamedTuple):
             self.members + other.members,
             self.dicts + other.dicts,
             self.values + other.values,
+            _merge(self.instances + other.instances),
             self.is_native and other.is_native,
         )
 
     def references(self) -> int:
         """Return the number of references that the snapshot holds."""
-        return 2 * len(self.containers) + len(self.members) + len(self.dicts) + len(self.values)
+        columns = sum(len(each.objects) * (1 + len(each.attributes)) for each in self.instances)
+        contents = len(self.members) + len(self.dicts) + len(self.values)
+        return 2 * len(self.containers) + contents + columns

@@ -7,6 +7,9 @@ The layout of a state records where its parts are in its JSON. Small dicts and d
 root are records, whose fields have layouts of their own. Every other large value is a sequence of
 blocks, and a block is a run of items with a snapshot of their contents. The encoder copies the JSON
 of a block whose snapshot is current, and encodes the remaining items.
+
+In a state with a class, a sequence with a :class:`Shape` is also checked and decoded block by
+block. The rest of the state is its skeleton: the JSON in which those sequences are empty.
 """
 
 from __future__ import annotations
@@ -17,9 +20,13 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from . import loss as _loss
+from . import plain as _plain
 from . import state as _state
 from .delta import Copy
+from .hints import Hint
 from .identity import Snapshot, are_identical
+from .shape import Shape, shape_of
 
 MIN_SIZE = 4 << 10  # bytes of JSON below which encoding a value is cheaper than tracking it
 BLOCK_SIZE = 32 << 10  # bytes of JSON that a block should not exceed
@@ -36,7 +43,7 @@ class _Block(NamedTuple):
     size: int
     """The length of the JSON, without a comma after it."""
     is_decoded: bool = False
-    """Whether :func:`decode` created the members, which are then plain, unshared JSON."""
+    """Whether :func:`decode` created the members, which then share no objects."""
 
 
 class _Sequence(NamedTuple):
@@ -44,6 +51,7 @@ class _Sequence(NamedTuple):
     """The JSON of the empty container, or no bytes for a single value."""
     blocks: list[_Block]
     size: int
+    shape: Shape | None = None
 
     def offsets(self, start: int) -> Iterator[tuple[int, _Block]]:
         """Yield each block with the offset of its JSON, if the sequence begins at start."""
@@ -66,15 +74,62 @@ class _Small(NamedTuple):
 Layout = _Record | _Sequence | _Small
 
 
-def encode(state: Any, previous: bytes, layout: Layout | None) -> tuple[bytes, Layout, list[Copy]]:
+def encode(
+    state: Any, previous: bytes, layout: Layout | None, kind: Any = None
+) -> tuple[bytes, Layout, list[Copy]]:
     """Return the state's JSON, its layout, and the ranges that were copied from ``previous``.
 
-    The given layout is that of ``previous``. The JSON equals that of ``_state.encode``. Any
-    exception means that the caller must use that function instead.
+    The given layout is that of ``previous``. The JSON equals that of ``_state.encode``, and
+    ENCODING_ERRORS mean that the caller must use that function instead.
+
+    Raises:
+        Invalid: The state fails ``_state.check`` for the class ``kind``.
     """
+    cls = kind or _state.kind_of(state)
     writer = _Writer(previous)
-    layout = writer.write(state, layout, 0, 0)
-    return b"".join(writer.parts), layout, writer.copies
+    layout = writer.write(state, shape_of(cls) if type(state) is cls else None, layout, 0, 0)
+    data = b"".join(writer.parts)
+    if not _is_lossless(state, data, layout, cls, writer):
+        _state.check(state, data, kind)  # it decides, and its error has the path
+    return data, layout, writer.copies
+
+
+def _is_lossless(state: Any, data: bytes, layout: Layout, cls: Any, writer: _Writer) -> bool:
+    """Check the skeleton and the new blocks of a state. The copied blocks have been checked."""
+    try:
+        if cls is None:
+            _loss.check_data(writer.converted)
+            return True
+        for shape, container, text in writer.shaped:
+            _loss.compare(container, shape.decode(text), shape.hint)
+        sequences = list(_shaped(layout, 0, ()))
+        restored = _state.decode(_skeleton(data, sequences), _state.JSON, cls)
+        for path, _, _ in sequences:
+            restored = shape_of(cls).put(restored, path, shape_of(cls).get(state, path))
+        _loss.compare(state, restored, Hint(cls))
+    except Exception:  # also those of the class's own code
+        return False
+    return True
+
+
+_Place = tuple[tuple[str, ...], int, _Sequence]  # the path, the offset and the layout of a sequence
+
+
+def _shaped(layout: Layout, start: int, path: tuple[str, ...]) -> Iterator[_Place]:
+    """Yield the sequences that have a shape, in the order of the JSON."""
+    if isinstance(layout, _Record):
+        for key, (offset, field) in layout.fields.items():
+            yield from _shaped(field, start + offset, (*path, key))
+    elif isinstance(layout, _Sequence) and layout.shape:
+        yield path, start, layout
+
+
+def _skeleton(data: bytes, sequences: list[_Place]) -> bytes:
+    parts, done = [], 0
+    for _, start, sequence in sequences:
+        parts += [data[done:start], sequence.brackets]
+        done = start + sequence.size
+    return b"".join((*parts, data[done:]))
 
 
 class _Writer:
@@ -83,10 +138,16 @@ class _Writer:
     def __init__(self, previous: bytes) -> None:
         self.parts: list[bytes | memoryview] = []
         self.copies: list[Copy] = []
+        self.converted: list[Any] = []
+        """The newly encoded values that may be more than JSON data."""
+        self.shaped: list[tuple[Shape, Any, bytes]] = []
+        """The shape, the items and the JSON of each new block that has a shape."""
         self._previous = memoryview(previous)
         self._size = 0
 
-    def write(self, value: Any, old: Layout | None, old_start: int, depth: int) -> Layout:
+    def write(
+        self, value: Any, shape: Shape | None, old: Layout | None, old_start: int, depth: int
+    ) -> Layout:
         """Write a value.
 
         The previous value at its path has the layout ``old``, and its JSON begins at ``old_start``.
@@ -95,14 +156,15 @@ class _Writer:
         layout: Layout | None = None
         is_new_scalar = old is None and type(value) in (int, float, bool, type(None))
         if isinstance(old, _Small) or is_new_scalar:
-            self._append(_state.to_json(value))
-        elif depth < MAX_DEPTH and (fields := _fields_of(value)) is not None:
+            self._append(shape.encode(value) if shape else _plain.to_json(value))
+            self.converted.append(value)
+        elif depth < MAX_DEPTH and (fields := _fields_of(value, shape)) is not None:
             layout = self._write_record(
                 fields, old.fields if isinstance(old, _Record) else {}, old_start, depth
             )
         else:
             layout = self._write_sequence(
-                value, old if isinstance(old, _Sequence) else None, old_start
+                value, shape, old if isinstance(old, _Sequence) else None, old_start
             )
         size = self._size - start
         if size < MIN_SIZE:
@@ -111,31 +173,38 @@ class _Writer:
         return layout or _Sequence(b"", [_Block([], None, size)], size)
 
     def _write_record(
-        self, fields: dict[str, Any], old: dict[str, tuple[int, Layout]], old_start: int, depth: int
+        self,
+        fields: dict[str, tuple[Any, Shape | None]],
+        old: dict[str, tuple[int, Layout]],
+        old_start: int,
+        depth: int,
     ) -> _Record:
         start, layouts = self._size, {}
         self._append(b"{")
-        for key, value in fields.items():
+        for key, (value, shape) in fields.items():
             self._append(
-                b"%s%s:" % (b"," if self._size > start + 1 else b"", _state.native_to_json(key))
+                b"%s%s:" % (b"," if self._size > start + 1 else b"", _plain.native_to_json(key))
             )
             offset, layout = old.get(key, (0, None))
             layouts[key] = (
                 self._size - start,
-                self.write(value, layout, old_start + offset, depth + 1),
+                self.write(value, shape, layout, old_start + offset, depth + 1),
             )
         self._append(b"}")
         return _Record(layouts, self._size - start)
 
-    def _write_sequence(self, value: Any, old: _Sequence | None, old_start: int) -> _Sequence:
+    def _write_sequence(
+        self, value: Any, shape: Shape | None, old: _Sequence | None, old_start: int
+    ) -> _Sequence:
         members: Sequence[Any]
         if type(value) in (list, tuple):
             brackets, members = b"[]", value
         elif type(value) is dict and set(map(type, value)) <= {str}:
             brackets, members = b"{}", list(itertools.chain.from_iterable(value.items()))
         else:
-            brackets, members = b"", [value]
-        known = old.offsets(old_start) if old and old.brackets == brackets else iter(())
+            brackets, members, shape = b"", [value], None
+        is_alike = old and old.brackets == brackets and old.shape is shape
+        known = old.offsets(old_start) if old and is_alike else iter(())
         start, blocks = self._size, list[_Block]()
         self._append(brackets[:1])
         done, was_copied = 0, False
@@ -143,7 +212,7 @@ class _Writer:
             members, [entry for entry in known if entry[1].snapshot], _stride(brackets)
         ):
             if index > done:
-                self._write_blocks(members[done:index], brackets, blocks)
+                self._write_blocks(members[done:index], brackets, shape, blocks)
                 was_copied = False
             self._copy(offset, block.size, after_comma=bool(blocks))
             joined = _join(blocks[-1], block) if was_copied else None
@@ -152,11 +221,13 @@ class _Writer:
             else:
                 blocks.append(block)
             done, was_copied = index + len(block.members), True
-        self._write_blocks(members[done:], brackets, blocks)
+        self._write_blocks(members[done:], brackets, shape, blocks)
         self._append(brackets[1:])
-        return _Sequence(brackets, blocks, self._size - start)
+        return _Sequence(brackets, blocks, self._size - start, shape)
 
-    def _write_blocks(self, members: Sequence[Any], brackets: bytes, blocks: list[_Block]) -> None:
+    def _write_blocks(
+        self, members: Sequence[Any], brackets: bytes, shape: Shape | None, blocks: list[_Block]
+    ) -> None:
         """Encode members, and append their blocks.
 
         The size of each block determines the number of items in the next.
@@ -164,12 +235,16 @@ class _Writer:
         done, count = 0, FIRST_ITEMS
         while run := list(members[done : done + count * _stride(brackets)]):
             snapshot = Snapshot.take(run)
-            container = dict(zip(run[::2], run[1::2], strict=True)) if brackets == b"{}" else run
-            text = (
-                _state.native_to_json(container)
-                if snapshot and snapshot.is_native
-                else _state.to_json(container)
-            )
+            container = _container(run, brackets)
+            is_native = snapshot is not None and snapshot.is_native
+            if is_native and (shape is None or shape.is_json):
+                text = _plain.native_to_json(container)
+            elif shape:
+                text = shape.encode(container)
+                self.shaped.append((shape, container, text))
+            else:
+                text = _plain.to_json(container)
+                self.converted.append(container)
             if snapshot and not snapshot.is_current():
                 # Another thread has changed the items, so the text may differ.
                 snapshot = None
@@ -206,12 +281,20 @@ def _stride(brackets: bytes) -> int:
     return 2 if brackets == b"{}" else 1
 
 
-def _fields_of(value: Any) -> dict[str, Any] | None:
-    """Return the fields of a value that is a record, or None."""
+def _container(members: list[Any], brackets: bytes) -> Any:
+    return dict(zip(members[::2], members[1::2], strict=True)) if brackets == b"{}" else members
+
+
+def _fields_of(value: Any, shape: Shape | None) -> dict[str, tuple[Any, Shape | None]] | None:
+    """Return the fields of a value that is a record, each with its shape, or None."""
+    if type(value) is dict and not (len(value) <= MAX_FIELDS and set(map(type, value)) <= {str}):
+        return None
+    if shape:
+        return shape.fields(value)
     if type(value) is dict:
-        return value if len(value) <= MAX_FIELDS and set(map(type, value)) <= {str} else None
-    if _state.is_record(value):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        return {key: (item, None) for key, item in value.items()}
+    if _plain.is_record(type(value)):
+        return {f.name: (getattr(value, f.name), None) for f in dataclasses.fields(value)}
     return None
 
 
@@ -279,25 +362,46 @@ def decode(data: bytes, layout: Layout, start: int = 0) -> tuple[Any, Layout]:
             record[key], decoded = decode(data, field, start + offset)
             fields[key] = offset, decoded
         return record, _Record(fields, layout.size)
+    return _decode_sequence(data, layout._replace(shape=None), start)
+
+
+def decode_as(data: bytes, layout: Layout, kind: Any) -> tuple[Any, Layout]:
+    """Do what :func:`decode` does for a state that was encoded with the class ``kind``."""
+    sequences = list(_shaped(layout, 0, ()))
+    state = _state.decode(_skeleton(data, sequences), _state.JSON, kind)
+    for path, start, sequence in sequences:
+        value, decoded = _decode_sequence(data, sequence, start)
+        state, layout = shape_of(kind).put(state, path, value), _replace(layout, path, decoded)
+    return state, layout
+
+
+def _replace(layout: Layout, path: tuple[str, ...], inner: Layout) -> Layout:
+    if not isinstance(layout, _Record):
+        return inner
+    offset, field = layout.fields[path[0]]
+    fields = {**layout.fields, path[0]: (offset, _replace(field, path[1:], inner))}
+    return _Record(fields, layout.size)
+
+
+def _decode_sequence(data: bytes, layout: _Sequence, start: int) -> tuple[Any, Layout]:
     blocks = [
         block
         if block.is_decoded and _is_current(block)
-        else _decode_block(data[offset : offset + block.size], layout.brackets)
+        else _decode_block(data[offset : offset + block.size], layout.brackets, layout.shape)
         for offset, block in layout.offsets(start)
     ]
     members = list(itertools.chain.from_iterable(block.members for block in blocks))
-    value = (
-        dict(zip(members[::2], members[1::2], strict=True)) if layout.brackets == b"{}" else members
-    )
-    return value if layout.brackets else members[0], _Sequence(layout.brackets, blocks, layout.size)
+    value = _container(members, layout.brackets) if layout.brackets else members[0]
+    return value, layout._replace(blocks=blocks)
 
 
-def _decode_block(text: bytes, brackets: bytes) -> _Block:
-    if brackets == b"{}":
-        members = list(itertools.chain.from_iterable(json.loads(b"{%s}" % text).items()))
-    else:
-        members = json.loads(b"[%s]" % text)
-    return _Block(members, Snapshot.take(members), len(text), is_decoded=True)
+def _decode_block(inner: bytes, brackets: bytes, shape: Shape | None) -> _Block:
+    text = (b"{%s}" if brackets == b"{}" else b"[%s]") % inner
+    value = shape.decode(text) if shape else json.loads(text)
+    members = list(itertools.chain.from_iterable(value.items())) if brackets == b"{}" else value
+    # The JSON of items that their class has normalized must not be copied.
+    is_same = shape is None or shape.is_json or shape.encode(value) == text
+    return _Block(members, Snapshot.take(members) if is_same else None, len(inner), is_decoded=True)
 
 
 def memory(layout: Layout) -> int:

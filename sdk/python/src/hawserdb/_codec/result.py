@@ -9,8 +9,11 @@ import contextlib
 import json
 from typing import Any
 
+from . import loss as _loss
 from . import state as _state
 from .convert import convert
+from .hints import Hint
+from .plain import Unencodable
 from .values import Values
 
 PACKED = "hawser_result"  # the key of a result that plain JSON cannot hold
@@ -24,6 +27,7 @@ def encode(result: Any) -> bytes | None:
     """
     with contextlib.suppress(Exception):
         data, kind = _state.encode(result)
+        _loss.check_data(result)
         if kind == _state.JSON and not _is_packed(json.loads(data)):
             return data
     return _pack(result, exact=False)
@@ -44,19 +48,30 @@ def encode_as(result: Any, as_: Any, max_size: int) -> bytes | None:
     """Return what encode returns, with the types if ``as_`` would restore another value.
 
     That is the case for an instance of a subclass, or a field with the type Any that holds a date.
+    Return None if neither form restores the result.
     """
     data = encode(result)
     if as_ is None or data is None:
         return data
-    with contextlib.suppress(Exception):  # raised by the class's own code
-        if convert(decode(data), as_) == result:
+    is_lost = False
+    with contextlib.suppress(Exception):  # a mismatch is reported after it has been recorded
+        restored = convert(decode(data), as_)
+        is_lost = _is_lost(result, restored, as_)
+        if not is_lost and restored == result:
             return data
     packed = _pack(result, exact=True)
-    return (
-        packed
-        if packed and len(packed) <= max_size and json.loads(packed)[PACKED + "_types"]
-        else data
-    )
+    if packed and not json.loads(packed)[PACKED + "_types"]:
+        return data
+    return packed if packed and len(packed) <= max_size else None if is_lost else data
+
+
+def _is_lost(result: Any, restored: Any, as_: Any) -> bool:
+    try:
+        # The responses of API clients have private attributes that no program needs.
+        _loss.compare(result, restored, Hint(as_), has_attributes=False)
+    except Unencodable:
+        return True
+    return False
 
 
 def decode(data: bytes, *, strict: bool = True) -> Any:

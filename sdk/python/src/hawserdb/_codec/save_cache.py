@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from . import delta as _delta
 from . import layout as _layout
 from . import state as _state
+from .plain import ENCODING_ERRORS
 
 MAX_STATE = 64 << 20  # bytes of the largest state that is cached
 MAX_BYTES = 256 << 20  # bytes of all caches in the process
@@ -26,6 +27,8 @@ MIN_RESUMED = 64 << 10  # bytes of the smallest state whose hash is resumed
 class _Encoded(NamedTuple):
     data: bytes
     layout: _layout.Layout
+    kind: Any
+    """The class with which the state was checked."""
     overhead: int = 0
     """The bytes of memory that the layout uses."""
     previous: bytes = b""
@@ -72,36 +75,42 @@ class SaveCache:
     def _overhead(self, layout: _layout.Layout) -> int:
         return 0 if self.is_running else _layout.memory(layout)
 
-    def encode(self, state: Any) -> tuple[bytes, str]:
-        """Return the same result as ``_state.encode``."""
+    def encode(self, state: Any, kind: Any = None) -> tuple[bytes, str]:
+        """Return the same result as ``_state.encode_state``."""
         if isinstance(state, _state.BINARY):
-            return _state.encode(state)
-        last = self._encoded
+            return _state.encode_state(state, kind)
+        last = self._encoded if self._encoded and self._encoded.kind is kind else None
         previous = last.data if last else b""
         try:
-            data, layout, copies = _layout.encode(state, previous, last.layout if last else None)
-        except _state.ENCODING_ERRORS:
-            return _state.encode(state)  # its error names the path of the value
+            data, layout, copies = _layout.encode(
+                state, previous, last.layout if last else None, kind
+            )
+        except ENCODING_ERRORS:
+            return _state.encode_state(state, kind)  # its error names the path of the value
         if len(data) < _layout.MIN_SIZE:
-            self._encoded = _Encoded(b"", layout)
+            self._encoded = _Encoded(b"", layout, kind)
         else:
             self._encoded = (
-                _Encoded(data, layout, self._overhead(layout), previous, tuple(copies))
+                _Encoded(data, layout, kind, self._overhead(layout), previous, tuple(copies))
                 if self._fits(data)
                 else None
             )
             self._account()
         return data, _state.JSON
 
-    def decode(self, data: bytes) -> Any:
-        """Decode a JSON state.
+    def decode(self, data: bytes, kind: Any = None) -> Any:
+        """Decode a JSON state, as an instance of ``kind`` if that is given.
 
         If it is the last result of :meth:`encode`, reuse the unchanged items of the last result.
         """
         last = self._encoded
-        if last is None or last.data is not data or not data:
-            return _state.decode(data, _state.JSON)
-        state, layout = _layout.decode(data, last.layout)
+        if last is None or last.data is not data or not data or last.kind is not kind:
+            return _state.decode(data, _state.JSON, kind)
+        state, layout = (
+            _layout.decode_as(data, last.layout, kind)
+            if kind
+            else _layout.decode(data, last.layout)
+        )
         self._encoded = last._replace(layout=layout, overhead=self._overhead(layout))
         self._account()
         return state
@@ -153,7 +162,7 @@ class SaveCache:
             return
         if last and last.data:
             self._encoded = last = (
-                _Encoded(data, last.layout, last.overhead) if last.data is data else None
+                _Encoded(data, last.layout, last.kind, last.overhead) if last.data is data else None
             )
         is_kept = (may_search or (last is not None and last.data is data)) and self._fits(data)
         self.base = (number, data if is_kept else b"")

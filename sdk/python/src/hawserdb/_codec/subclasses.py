@@ -23,14 +23,13 @@ import pathlib
 import re
 import types
 import uuid
-from collections.abc import Callable, Collection, Mapping
-from typing import Any, NoReturn, TypeVar
+from collections.abc import Collection, Mapping
+from typing import Any, NoReturn
 
 from .._base.errors import Invalid
+from .per_class import per_class
 
 log = logging.getLogger("hawserdb")
-
-T = TypeVar("T")
 
 # A subclass precedes its base.
 BASES: tuple[type, ...] = (
@@ -164,11 +163,6 @@ class _NoDefaults:
 TRAITS = {"case-insensitive": _CaseInsensitive, "defaults": _NoDefaults}
 
 
-def _per_class(function: Callable[[type], T]) -> Callable[[type], T]:
-    """Cache the results of a function of a class."""
-    return functools.lru_cache(maxsize=1024)(function)
-
-
 def _not_restored(name: str) -> str:
     return (
         f"class {name} cannot be restored in this process; "
@@ -176,7 +170,7 @@ def _not_restored(name: str) -> str:
     )
 
 
-@_per_class
+@per_class
 def base_of(cls: type) -> type | None:
     """Return the supported type that a class extends.
 
@@ -375,7 +369,7 @@ def _added_classes(cls: type) -> list[type]:
     return [added for added in cls.__mro__ if added not in inherited]
 
 
-@_per_class
+@per_class
 def _is_native(cls: type) -> bool:
     """Report whether a class keeps state in C that its base does not have."""
     return any(
@@ -384,7 +378,7 @@ def _is_native(cls: type) -> bool:
     )
 
 
-@_per_class
+@per_class
 def _slots(cls: type) -> dict[str, Any]:
     members = (
         member

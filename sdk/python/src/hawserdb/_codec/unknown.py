@@ -19,6 +19,7 @@ from typing import Any
 
 from .._base.errors import HawserError, Invalid
 from . import state as _state
+from .plain import ENCODING_ERRORS, to_json
 
 Path = tuple[str | int, ...]
 
@@ -67,10 +68,10 @@ class UnknownFields:
             dump = getattr(state, "model_dump_json", None)
             if dump and dump().encode() == stored:
                 return
-            data = _state.to_json(state)
+            data = to_json(state)
             if data == stored:
                 return
-        except _state.ENCODING_ERRORS:
+        except ENCODING_ERRORS:
             return  # the save reports the error, unless the step replaces the value
         known = json.loads(data)
         found = dict(_compare(json.loads(stored), known, state, (), is_in_model=False))
@@ -110,11 +111,6 @@ class UnknownFields:
         # A validator may read a field under a former name. That field is not unknown, and would
         # override the step's value.
         merged, expected = with_fields(fields), self._decoded(data)
-        if expected is None and self._decoded(merged) not in (None, data):
-            raise _ambiguous(
-                *next(iter(fields)),
-                "the class reads a field that it does not write, such as an alias",
-            )
         if expected is None or self._decoded(merged) == expected:
             return merged
         ignored = [
