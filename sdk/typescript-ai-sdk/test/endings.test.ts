@@ -74,6 +74,26 @@ describe("a request ends", { concurrency: true }, () => {
     await app.continues(page, "refund", "refund: The call failed, and it is unknown whether it has taken effect.");
   });
 
+  test("with one commit, if a tool fails after its transaction and is retried", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    const stop = new AbortController();
+    await app.hawser.agent("wallets/a").save(100);
+    const options = { start: 0, prepare: (credits: number) => credits - 30, ttl: 60_000, signal: stop.signal };
+    const voting = app.hawser.serve("wallets", () => {}, options);
+    t.after(() => Promise.all([stop.abort(), voting]));
+    app.options = { onUnknown: "retry" };
+    app.pay = async () => {
+      const { repeated } = await app.hawser.transact({ "wallets/a": null }, { timeout: 120_000 });
+      if (app.calls.pay === 1) throw unavailable();
+      return repeated ? "paid before" : "paid again";
+    };
+    await page.sendMessage({ text: "refund" });
+    await approve(page);
+    assert.match(String(lines(page.messages)), /paid before/);
+    await eventually(() => app.hawser.agent("wallets/a").load(), 70);
+  });
+
   test("if once gets invalid options", async (t) => {
     const app = new Application();
     const page = await app.start(t);

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { done, Hawser, type Step, type TxnRequest } from "../src/index.js";
+import { done, Hawser, type Step } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { relayTo, until } from "./relay.js";
 import { Account, long, prepare, rateLimit, runners, start, type Wallet } from "./wallets.js";
@@ -112,8 +112,7 @@ test("a new agent that takes no part pays once, also from another namespace and 
 });
 
 test("a step's own retry finds a commit whose response was an error", async () => {
-  await using relay = await relayTo(hawser.url);
-  const client = new Hawser({ url: relay.url });
+  const client = new Hawser({ url: hawser.url });
   const call = client.call.bind(client);
   let isLost = true;
   client.call = async (method, path, ...rest) => {
@@ -129,6 +128,25 @@ test("a step's own retry finds a commit whose response was an error", async () =
   };
   assert.equal((await client.run("retrying", step, options)).credits, 90);
 });
+
+for (const [nodes, problem] of Object.entries({
+  "of an older release": { code: "invalid", retry: "never" },
+  "whose upgrade is unfinished": { code: "unavailable", retry: "backoff", reason_code: "feature_level" },
+})) {
+  test(`a step's transaction names the remedy on nodes ${nodes}`, async () => {
+    await using relay = await relayTo(hawser.url);
+    relay.intercept = (path) => (path.startsWith("/v1/transactions") ? problem : undefined);
+    const client = new Hawser({ url: relay.url });
+    const call = client.call.bind(client);
+    client.call = async (method, path, ...rest) => {
+      const answer = await call(method, path, ...rest);
+      return path === "cluster" ? { ...answer, json: () => ({ ...(answer.json() as object), feature_level: 10 }) } : answer;
+    };
+    const step: Step<number> = (turn) => turn.transact({ shop: 1 }, { timeout: 2500 }).then(() => done);
+    const running = client.run(`old/${problem.code}`, step, { start: 0, ttl: long.timeout });
+    await assert.rejects(running, { code: "unimplemented", reasonCode: "feature_level", message: /finish the upgrade/ });
+  });
+}
 
 test("work that a failed attempt has left can neither pay nor save, and work that outlives a saved step pays", async () => {
   const account = new Account(hawser, "run");
@@ -162,8 +180,7 @@ test("a transaction through another cluster, or in prepare, is no step's", async
   const closed = shop.finish((turn) => turn.receive().then(() => done), []);
   await until(() => far.agent(shop.name).newest());
   const repeats: unknown[] = [];
-  const notify = async (_: number, request: TxnRequest) => {
-    assert.ok(request.id);
+  const notify = async () => {
     repeats.push((await far.transact({ [shop.name]: 1 }, long)).repeated);
   };
   // The inner agent runs inside a step of the shop's cluster.

@@ -207,7 +207,7 @@ async function attempt(db: Connection, request: Request): Promise<Committed> {
     const { code, detail } = error;
     if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // the agent may not have started yet
     if (code === "txn_aborted") throw await aborted(db, id, detail);
-    const isTooOld = code === "invalid" || error.reasonCode === "feature_level";
+    const isTooOld = code === "invalid" || code === "unavailable"; // an older node, or an unfinished upgrade
     if (once && code === "invalid" && feature_level < onceLevel)
       throw tooOld(`a transaction with an id needs feature level ${onceLevel}; upgrade all nodes to 0.6.0 or later`, error);
     if (step && isTooOld && feature_level < stepLevel) {
