@@ -76,7 +76,7 @@ type Config struct {
 	// Files names the files that hold certificates and the token.
 	Files Files
 	// Logger receives retried failures at debug level, errors from a [Participant]'s functions and
-	// saves that may have overwritten data as warnings, and endpoints that belong to another cluster
+	// saves that drop a schema as warnings, and endpoints that belong to another cluster
 	// as errors. Default: warnings and errors go to slog.Default().
 	Logger *slog.Logger
 	// OnCall, if set, is called after every call. Use it for metrics on retries, latency and cache

@@ -63,7 +63,7 @@ func isClaimOver(claim *client.Claim, err error) bool {
 // agent, the result also contains that loss.
 func (t *ownership[S]) stepFailure(ctx context.Context, err error) error {
 	failure := &StepError{Agent: t.cfg.Name, Err: err}
-	if !transient.Lost(err) {
+	if !transient.Lost(err) && !isAbortedFromOutside(err) {
 		return failure
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, hawser.ErrOwnershipLost) { // the ownership has ended, so confirmClaim would report the wrong cause
@@ -76,6 +76,16 @@ func (t *ownership[S]) stepFailure(ctx context.Context, err error) error {
 		return joinCause(loss, failure)
 	}
 	return failure
+}
+
+// isAbortedFromOutside reports whether err is the abort of a transaction that neither a participant nor the
+// deadline has caused. A rollback to a cut aborts the transactions of its agents, and also ends their claims.
+func isAbortedFromOutside(err error) bool {
+	aborted, ok := errors.AsType[*hawser.TxnAbortedError](err)
+	if !ok || transient.Unattended(aborted.Txn) {
+		return false
+	}
+	return !slices.ContainsFunc(aborted.Txn.Participants, func(p hawser.TxnParticipant) bool { return p.Vote == hawser.VoteNo })
 }
 
 // isOutdated reports whether err is the rejection of one of this agent's saves, because the agent has

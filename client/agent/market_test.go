@@ -145,6 +145,8 @@ func (m *market) handler(handle agent.Step[purse]) agent.Step[purse] {
 }
 
 // order sends a message to an agent.
+//
+//nolint:contextcheck // the call belongs to the test, even within a step
 func (m *market) order(to string) hawser.Message {
 	m.t.Helper()
 	sent, err := m.c.Send(m.t.Context(), to, []byte("buy"))
@@ -176,6 +178,8 @@ func (m *market) payInEffect(ctx context.Context, of client.EffectRunner, id str
 }
 
 // deposit gives ada credits from outside of any step, and waits for the decision.
+//
+//nolint:contextcheck // the call belongs to the test, even within a step
 func (m *market) deposit(credits int) error {
 	done := make(chan error)
 	go func() {
@@ -193,6 +197,9 @@ func (m *market) failOnce() error {
 	return nil
 }
 
+// purseOf returns an agent's saved state.
+//
+//nolint:contextcheck // the call belongs to the test, even within a step
 func (m *market) purseOf(name string) purse {
 	m.t.Helper()
 	p, err := client.RestoreJSON[purse](m.t.Context(), m.c.Agent(name))

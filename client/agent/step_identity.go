@@ -186,7 +186,7 @@ func (t *Turn[S]) identify(ctx context.Context, txn stepping.Txn) (identity wire
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(own.ctx, func() { cancel(context.Cause(own.ctx)) })()
+	defer context.AfterFunc(own.ctx, func() { cancel(context.Cause(own.ctx)) })() //nolint:contextcheck // no save may follow the end of the ownership
 	if err := own.saveFinished(ctx); err != nil {
 		return identity, nil, err
 	}

@@ -139,7 +139,7 @@ func TestStep_OtherTransactionsAreOrdinary(t *testing.T) {
 			if req.Agent != ada {
 				return addCredits(ctx, p, req)
 			}
-			return p, tip(stepCtx, m.c) //nolint:contextcheck // the step's context is under test
+			return p, tip(stepCtx, m.c)
 		}
 		m.buy(func(ctx context.Context, turn *purseTurn) error {
 			stepCtx = context.WithoutCancel(ctx) //nolint:fatcontext // the context must outlive the step
@@ -192,6 +192,22 @@ func TestStep_RefusesALeftover(t *testing.T) {
 			t.Errorf("got %v, want ErrInvalid", err)
 		}
 		m.wantCredits(ada, 70)
+	})
+}
+
+// Claim: a step whose transaction is aborted by a rollback to a cut is repeated, and pays once.
+func TestStep_ContinuesAfterARollbackToACut(t *testing.T) {
+	inMarket(t, "Run", func(t *testing.T, m *market) {
+		m.order(ada)
+		m.must(m.c.Cut(t.Context(), "ordered", client.CutAgents(ada, shop)))
+		m.cfg.Participant.Prepare = nil // a participant would notice the end of its claim by itself
+		m.run(m.c, "ada", m.handler(func(ctx context.Context, _ *purseTurn) error { return tip(ctx, m.c) }))
+		time.Sleep(2500 * time.Millisecond) // the transaction waits for the shop
+		m.must(m.c.RollbackTo(t.Context(), "ordered"))
+		m.cfg.Participant.Prepare = addCredits
+		m.openShop()
+		m.awaitOrders(ada, 1)
+		m.wantCredits(shop, 130)
 	})
 }
 
