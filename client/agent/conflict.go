@@ -103,6 +103,14 @@ func (t *Turn[S]) resolvesConflict(ctx context.Context) (bool, error) {
 	return t.repeats.Differs(saved, t.State), nil
 }
 
+// warnOfDroppedChange reports a repeat that ends with neither the step's own commit nor the change that
+// conflicted with that commit. The program may have decided otherwise because of the commit.
+func (t *Turn[S]) warnOfDroppedChange(ctx context.Context) {
+	if isResolved, err := t.resolvesConflict(ctx); err == nil && !isResolved && t.record.isOwing() {
+		t.ownership.warn(skippedCommit, t.repeats.Path, t.repeats.Txn)
+	}
+}
+
 // rewind discards a step that has a conflict, and prepares its repeat under the same claim. The caller holds
 // the state lock.
 func (t *ownership[S]) rewind(ctx context.Context, turn *Turn[S]) error {

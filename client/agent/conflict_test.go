@@ -193,6 +193,23 @@ func TestConflict_WithRecordedPayments(t *testing.T) {
 	})
 }
 
+// Claim: a repeat that skips both its payment and its fee causes a warning.
+func TestConflict_WarnsOfASkippedPayment(t *testing.T) {
+	inMarket(t, "Serve", func(t *testing.T, m *market) {
+		m.buy(func(ctx context.Context, turn *purseTurn) error {
+			if turn.State.Credits < 100 {
+				return nil
+			}
+			err := m.pay(ctx, ada)
+			turn.State.Credits--
+			return err
+		})
+		if !m.log.has("did not reach a transaction", "field=/Credits") {
+			t.Error("got no warning of the skipped commit")
+		}
+	})
+}
+
 // Claim: a step whose every repeat would conflict with a new commit of its own ends with an error.
 func TestConflict_StopsARunawayStep(t *testing.T) {
 	for name, pay := range map[string]func(context.Context, *market, *purseTurn) error{
@@ -215,7 +232,7 @@ func TestConflict_StopsARunawayStep(t *testing.T) {
 			inMarket(t, "Run", func(t *testing.T, m *market) {
 				m.openShop()
 				m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
-					if m.purseOf(ada).Credits < 0 {
+					if turn.State.Credits < 0 {
 						return errors.New("the purse is empty")
 					}
 					err := pay(ctx, m, turn)
@@ -300,7 +317,9 @@ func TestConflict_WithholdsVotesBriefly(t *testing.T) {
 func TestConflict_RepeatVotesForItsPartners(t *testing.T) {
 	for name, wait := range map[string]func(context.Context, *market, *purseTurn) error{
 		"a message": func(ctx context.Context, m *market, turn *purseTurn) error {
-			m.order(shop)
+			if _, err := m.c.Send(ctx, shop, nil); err != nil {
+				return err
+			}
 			_, err := turn.Message(ctx)
 			return err
 		},

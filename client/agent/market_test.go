@@ -42,6 +42,8 @@ type market struct {
 	cfg    agent.Config[purse]
 	events seen
 	log    logLines
+	// deposit gives ada credits from outside of any step, and waits for the decision.
+	deposit func(credits int) error
 	// attempts counts the attempts of ada's steps that have taken a message.
 	attempts atomic.Int32
 	// failures receives the first errors that a runner reports.
@@ -62,6 +64,12 @@ func inMarket(t *testing.T, runner string, test func(t *testing.T, m *market)) {
 		m := &market{t: t, runner: runner, cluster: simtest.StartCluster(t, 1, simtest.InMemory), failures: make(chan error, 10)}
 		m.c = m.cluster.Client()
 		simtest.AwaitLevel(t, m.c)
+		m.deposit = func(credits int) error {
+			return onGoroutine(func() error {
+				_, err := client.TransactJSON(t.Context(), m.c, client.Txn{}, map[string]int{ada: credits})
+				return err
+			})
+		}
 		m.cfg = agent.Config[purse]{OnEvent: m.events.note, Logger: m.log.logger(), Grace: time.Millisecond}
 		m.cfg.Participant.Prepare = addCredits
 		for _, name := range []string{ada, shop} {
@@ -145,8 +153,6 @@ func (m *market) handler(handle agent.Step[purse]) agent.Step[purse] {
 }
 
 // order sends a message to an agent.
-//
-//nolint:contextcheck // the call belongs to the test, even within a step
 func (m *market) order(to string) hawser.Message {
 	m.t.Helper()
 	sent, err := m.c.Send(m.t.Context(), to, []byte("buy"))
@@ -177,18 +183,6 @@ func (m *market) payInEffect(ctx context.Context, of client.EffectRunner, id str
 	return err
 }
 
-// deposit gives ada credits from outside of any step, and waits for the decision.
-//
-//nolint:contextcheck // the call belongs to the test, even within a step
-func (m *market) deposit(credits int) error {
-	done := make(chan error)
-	go func() {
-		_, err := client.TransactJSON(m.t.Context(), m.c, client.Txn{}, map[string]int{ada: credits})
-		done <- err
-	}()
-	return <-done
-}
-
 // failOnce returns a transient error in the first attempt of ada's step.
 func (m *market) failOnce() error {
 	if m.attempts.Load() == 1 {
@@ -198,8 +192,6 @@ func (m *market) failOnce() error {
 }
 
 // purseOf returns an agent's saved state.
-//
-//nolint:contextcheck // the call belongs to the test, even within a step
 func (m *market) purseOf(name string) purse {
 	m.t.Helper()
 	p, err := client.RestoreJSON[purse](m.t.Context(), m.c.Agent(name))
@@ -227,6 +219,12 @@ func (m *market) wantAttempts(want int32) {
 	if got := m.attempts.Load(); got != want {
 		m.t.Errorf("got %d attempts, want %d", got, want)
 	}
+}
+
+func onGoroutine(f func() error) error {
+	done := make(chan error)
+	go func() { done <- f() }()
+	return <-done
 }
 
 // think simulates a call of a model.

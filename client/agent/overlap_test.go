@@ -123,9 +123,10 @@ func (h heldCase) check(t *testing.T, c *client.Client, name string) {
 	var log logLines
 	cfg := agent.Config[desk]{Name: name, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	cfg.Participant.Prepare = changeDesk
-	commit := func(ctx context.Context) error {
+	outside := t.Context() // the commits do not belong to the step
+	commit := func() error {
 		for _, change := range h.Commits {
-			if _, err := c.Transact(ctx, client.Txn{Participants: ask(name, change)}); err != nil {
+			if _, err := c.Transact(outside, client.Txn{Participants: ask(name, change)}); err != nil {
 				return err
 			}
 		}
@@ -138,7 +139,7 @@ func (h heldCase) check(t *testing.T, c *client.Client, name string) {
 			return agent.Done
 		}
 		mark := turn.State.hold(h.Holds)
-		if err := turn.Wait(ctx, commit); err != nil {
+		if err := turn.Wait(ctx, func(context.Context) error { return onGoroutine(commit) }); err != nil {
 			return err
 		}
 		mark()

@@ -266,6 +266,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 		return false, err
 	}
 	turn.hasSucceeded.Store(true)
+	turn.warnOfDroppedChange(working)
 	t.warnOfSkipped()
 	if err := t.settle(working, turn); err != nil {
 		return false, err

@@ -47,12 +47,6 @@ func tip(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-func onGoroutine(f func() error) error {
-	done := make(chan error)
-	go func() { done <- f() }()
-	return <-done
-}
-
 // Claim: every way in which a step can request a transaction commits once, also without a Participant.
 func TestStep_CommitsOnce(t *testing.T) {
 	for name, request := range map[string]func(context.Context, *market, *purseTurn) error{

@@ -112,6 +112,56 @@ func (p *program[S]) loseClaim() {
 	})
 }
 
+// pay checks that each of a step's equal transactions commits once, wherever errors or the loss of the claim
+// interrupt the step.
+func (p *program[S]) pay() {
+	txn := client.Txn{Participants: []client.TxnTask{{Agent: p.startParticipant()}}}
+	payments := make([]agent.Step[S], 1+p.rng.IntN(5))
+	interruptions := make([]sync.Once, len(payments))
+	c := p.dial().client
+	var commits sync.Map
+	pay := func(ctx context.Context, _ string) ([]byte, error) {
+		info, err := c.Transact(ctx, txn)
+		if err == nil {
+			commits.Store(info.ID, true)
+		}
+		return nil, err
+	}
+	for i := range payments {
+		effect, losesClaim := pick(p.rng, "", p.newName()), p.rng.IntN(3) == 0
+		payments[i] = func(ctx context.Context, t *agent.Turn[S]) (err error) {
+			if effect == "" {
+				_, err = pay(ctx, "")
+			} else {
+				_, err = t.Effect(ctx, effect, hawser.OnUnknownRetry, pay)
+			}
+			interruptions[i].Do(func() {
+				err = hawser.ErrUnavailable
+				if losesClaim {
+					err = errors.Join(err, p.outside.Agent(member).Unclaim(context.WithoutCancel(ctx), "a test"))
+				}
+			})
+			return err
+		}
+	}
+	p.do("the payments", func(ctx context.Context, t *agent.Turn[S]) error {
+		for _, payment := range payments {
+			if err := payment(ctx, t); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	got := 0
+	for range commits.Range {
+		got++
+	}
+	if got != len(payments) {
+		p.t.Fatalf("%d payments have made %d commits", len(payments), got)
+	}
+	p.restart() // later events expect a process that has reported nothing
+}
+
 // blockCallback checks that an agent is unhealthy, with the reason, while Commit or Rollback fails or
 // does not return.
 func (p *program[S]) blockCallback() {

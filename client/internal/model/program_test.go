@@ -172,7 +172,7 @@ func play[S any](generate generator[S]) func(*testing.T, *rand.Rand, string) {
 		}
 		p.process = p.start()
 		p.do("the first step", nil)
-		events := []func(){p.changeState, p.saveJSON, p.failElsewhere, p.loseClaim, p.blockCallback, p.waitThroughOutage, p.loseResponse, p.deploy}
+		events := []func(){p.changeState, p.saveJSON, p.failElsewhere, p.loseClaim, p.blockCallback, p.waitThroughOutage, p.loseResponse, p.deploy, p.pay}
 		for _, i := range rng.Perm(len(events))[:4] {
 			events[i]()
 			p.do("a step after the event", nil)
