@@ -21,10 +21,15 @@ type stepChecker struct {
 	entries, copies map[stepList][]table.TxnRecord
 	// cuts holds the agents and the revision of each cut.
 	cuts map[stepList]bool
+	// marks counts the marks of each agent.
+	marks map[hawser.AgentID]uint64
 }
 
 func newStepChecker() stepChecker {
-	return stepChecker{entries: map[stepList][]table.TxnRecord{}, copies: map[stepList][]table.TxnRecord{}, cuts: map[stepList]bool{}}
+	return stepChecker{
+		entries: map[stepList][]table.TxnRecord{}, copies: map[stepList][]table.TxnRecord{}, cuts: map[stepList]bool{},
+		marks: map[hawser.AgentID]uint64{},
+	}
 }
 
 func (x *stepChecker) value(key, value []byte) error {
@@ -38,6 +43,9 @@ func (x *stepChecker) value(key, value []byte) error {
 		x.entries[list] = append(x.entries[list], t)
 	case 'c':
 		x.copies[list] = append(x.copies[list], t)
+	case 'm':
+		x.marks[agent]++
+		return nil
 	default:
 		return table.ErrMalformed
 	}
@@ -45,7 +53,7 @@ func (x *stepChecker) value(key, value []byte) error {
 }
 
 // checkSteps checks that each entry belongs to the step of a live or trashed agent, that an undecided
-// entry has its transaction, and that each copy belongs to a cut.
+// entry has its transaction, that each mark is counted, and that each copy belongs to a cut.
 func (k *checker) checkSteps() {
 	k.t.Helper()
 	x := &k.steps
@@ -65,6 +73,9 @@ func (k *checker) checkSteps() {
 		}
 	}
 	k.equal(len(x.entries), 0, "entries of no step: %v", x.entries)
+	for id, marks := range x.marks {
+		k.equal(marks <= k.agents[id].Steps.Marks, true, "%s: its record counts all %d marks", id, marks)
+	}
 	for list, copies := range x.copies {
 		k.equal(x.cuts[list], true, "%v: the cut of the copies exists", list)
 		for _, t := range copies {

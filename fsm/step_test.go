@@ -51,6 +51,27 @@ func TestSteps_RecreatedAgentPays(t *testing.T) {
 	}
 }
 
+// Claim: a request that is delayed past the save of its durable step does not commit again. That save
+// refuses neither the requests of other scopes, nor a new run of its own scope.
+func TestSteps_LateRequestOfForgottenScope(t *testing.T) {
+	r, _ := newPaidStep(t)
+	late := r.newRequest(paymentOf30)
+	other := r.newRequest(payment{scope: 1, from: "bank", amount: "30"})
+	other.ID = txnID("other")
+	s := newSave(agentID("payer"), "recorded", "")
+	s.Request = r.request(r.head("payer").Number)
+	s.Fence = r.fence
+	s.Keep = &history.KeepCommits{Except: []table.StepScope{{paymentOf30.scope}}}
+	r.must(s)
+
+	r.wantCode("the late request", r.try(late), hawser.CodeConflict)
+	r.wantCode("another scope", r.try(other), hawser.CodeOK)
+	if got := r.must(r.newRequest(paymentOf30)).Txn; got.State != hawser.TxnPending {
+		t.Errorf("a new run of the scope got %+v, want a new transaction", got)
+	}
+	fsm.CheckStore(t, r.m)
+}
+
 func newDeduplicated(until int64, agents ...string) *twophase.BeginTxn {
 	b := newTxn("t", until, agents...)
 	b.Deduplicate = true

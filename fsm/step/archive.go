@@ -17,10 +17,14 @@ import (
 // An archive contains the commits of running steps and the copies of cuts. It omits undecided attempts,
 // which a restore aborts, and the commits in the trash.
 
+// suffixLen is the length of a stored key after the agent's name.
+const suffixLen = 2 + 8 + len(table.StepKey{}.Scope) + len(table.StepKey{}.Call)
+
+func isMark(key []byte) bool { return len(key) > suffixLen && key[len(key)-suffixLen+1] == kindMark }
+
 // parseKey returns an item with the agent, the list and the identity that a stored key names.
 func parseKey(key []byte) (*snapshot.StepCommit, error) {
 	item := &snapshot.StepCommit{}
-	const suffixLen = 2 + 8 + len(item.Scope) + len(item.Call)
 	name, suffix := key[:max(len(key)-suffixLen, 0)], key[max(len(key)-suffixLen, 0):]
 	id, ok := table.SplitAgentKey(name)
 	if !ok {
@@ -71,6 +75,9 @@ func (c Entries) Export(s table.Selection, yield func(snapshot.Item) error) erro
 	var agent hawser.AgentID
 	var running table.Steps
 	export := func(key, value []byte) (bool, error) {
+		if isMark(key) {
+			return true, nil
+		}
 		item, err := parseKey(key)
 		if err != nil {
 			return false, err
@@ -97,6 +104,9 @@ func (c Entries) Export(s table.Selection, yield func(snapshot.Item) error) erro
 // ExportChanged exports a changed key for an increment. All steps of an agent share their keys in an
 // increment, so the record has the entry that the running step has for the key's identity.
 func (c Entries) ExportChanged(key []byte, put increment.Put) error {
+	if isMark(key) {
+		return nil
+	}
 	item, err := parseKey(key)
 	if err != nil {
 		return err
@@ -132,6 +142,9 @@ func (c Entries) ExportChanged(key []byte, put increment.Put) error {
 // Trash detaches the entries from an agent whose record the trash has taken over. They stay stored, but
 // backups no longer contain them.
 func (c Entries) Trash(a *table.Agent) error {
+	if err := c.dropMarks(a); err != nil {
+		return err
+	}
 	found, err := c.current(a, nil)
 	for i := range found {
 		c.NoteChange(stepList(a.ID, a.Steps).key(found[i].key))

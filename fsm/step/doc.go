@@ -18,6 +18,7 @@
 //
 //	I ns 0 name 0 a start scope call      entry of the step that runs from the version start
 //	I ns 0 name 0 c revision scope call   commit that the cut with this revision has copied
+//	I ns 0 name 0 m 0 scope 0             mark: the version whose save has forgotten the scope
 //
 // The agent's [table.Steps] holds start. Each step thereby has a key range of its own, so a scan does not
 // have to skip the deleted entries of earlier steps.

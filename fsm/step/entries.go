@@ -13,7 +13,7 @@ import (
 
 // These limits are part of [table.Level11] and must not change.
 const (
-	// MaxEntries limits the entries of an agent, and the copies of a cut.
+	// MaxEntries limits the entries of an agent, its marks, and the copies of a cut.
 	MaxEntries = 100_000
 	// MaxScopes limits the scopes that one save forgets.
 	MaxScopes = 1_000
@@ -28,14 +28,14 @@ type entry struct {
 	txn table.TxnRecord
 }
 
-// list is the key prefix that the entries of one step, or the copies of one cut, share.
+// list is the key prefix that the entries of one step, the copies of one cut, or an agent's marks share.
 type list struct {
 	agent  hawser.AgentID
 	prefix []byte
 }
 
 // The kinds of lists.
-const kindStep, kindCut = 'a', 'c'
+const kindStep, kindCut, kindMark = 'a', 'c', 'm'
 
 func newList(agent hawser.AgentID, kind byte, number uint64) list {
 	prefix := append(table.AgentKey(nil, table.PrefixStep, agent), 0, kind)
@@ -76,11 +76,15 @@ func (c Entries) current(a *table.Agent, scope []byte) ([]entry, error) {
 	return c.read(stepList(a.ID, a.Steps), scope)
 }
 
-// dropList removes all entries of l.
+// dropList removes all keys of l.
 func (c Entries) dropList(l list) error {
-	found, err := c.read(l, nil)
-	for i := range found {
-		c.Drop(l.key(found[i].key))
+	var keys [][]byte
+	err := c.Scan(l.prefix, table.KeyAfter(l.prefix), func(key, _ []byte) (bool, error) {
+		keys = append(keys, slices.Clone(key))
+		return true, nil
+	})
+	for _, key := range keys {
+		c.Drop(key)
 	}
 	return err
 }
@@ -126,19 +130,13 @@ func (c Entries) Forget(a *table.Agent) error {
 	if c.State.Level < table.Level11 {
 		return nil
 	}
+	if err := c.dropMarks(a); err != nil {
+		return err
+	}
 	ended := a.Steps
 	a.Steps = table.Steps{Start: max(a.Live, a.Floor)}
 	a.Changed = true
 	return c.Release(a.ID, ended)
-}
-
-// ForgetScope removes the entries of one scope.
-func (c Entries) ForgetScope(a *table.Agent, scope table.StepScope) error {
-	found, err := c.current(a, scope[:])
-	for i := range found {
-		c.Remove(a, found[i].key)
-	}
-	return err
 }
 
 // ForgetUndone removes the commits that have given an agent a version after the version to.
@@ -166,7 +164,7 @@ func (c Entries) Release(agent hawser.AgentID, s table.Steps) error {
 
 // Revive returns to an undeleted agent the commits that it had in the trash.
 func (c Entries) Revive(a *table.Agent, was table.Steps) error {
-	a.Steps = was
+	a.Steps = table.Steps{Start: was.Start, Count: was.Count}
 	a.Changed = true
 	found, err := c.current(a, nil)
 	if err != nil {

@@ -28,11 +28,13 @@ type Steps struct {
 	Start uint64
 	// Count is the number of the step's commits and undecided attempts.
 	Count uint64
+	// Marks is an upper bound on the number of scopes that are marked as forgotten.
+	Marks uint64
 }
 
 // Fields implements [Record].
 func (s *Steps) Fields(f *Fields) {
-	f.Uint(&s.Start, &s.Count)
+	f.Uint(&s.Start, &s.Count, &s.Marks)
 	f.Check(*s != Steps{})
 }
 

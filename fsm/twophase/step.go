@@ -93,14 +93,14 @@ func (b *BeginTxn) checkStep(c Txns, a *table.Agent) (refusal, err error) {
 	if _, refusal, err := c.Authorise(opBegin, a, claim.Authority{Fence: b.Step.Fence}); err != nil || refusal != nil {
 		return refusal, err
 	}
-	switch {
-	case a.Live == 0:
+	if a.Live == 0 {
 		return table.NotFound(opBegin, a.ID, "the agent of the step has no version; save it before its first transaction"), nil
-	case b.Step.After < a.Steps.Start:
-		res, err := c.Conflict(a, &b.Step.After)
-		return res.Err, err
 	}
-	return nil, nil
+	if hasEnded, err := c.Steps.HasEnded(a, b.Step.Scope, b.Step.After); err != nil || !hasEnded {
+		return nil, err
+	}
+	res, err := c.Conflict(a, &b.Step.After)
+	return res.Err, err
 }
 
 // abortEarlier aborts the undecided attempt that a step's new transaction replaces, if there is one.
