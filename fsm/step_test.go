@@ -112,3 +112,27 @@ func TestTxnLog_Deduplicate(t *testing.T) {
 	}
 	fsm.CheckStore(t, m.m)
 }
+
+// Claim: with Deduplicate, an ID returns an older commit that a rollback has brought back.
+func TestTxnLog_DeduplicateRedone(t *testing.T) {
+	m := newLogMachine(t, fsm.MaxLevel)
+	commit := func(now int64, head uint64) uint64 {
+		attempt := m.at(now, newDeduplicated(now+5, "a"))[0].Txn.Attempt
+		vote := newVote("t", "a", "paid", head)
+		vote.Quiet = true
+		m.at(now, vote)
+		m.at(now+5, sweepOf("t"))
+		return attempt
+	}
+	first := commit(2, 1)
+	m.at(10, &history.Rollback{Agent: agentID("a"), Number: 1, Request: history.Request{Nonce: nonce("back"), Seen: 2}})
+	commit(11, 3)
+	m.at(20, &history.Rollback{Agent: agentID("a"), Number: 2, Request: history.Request{Nonce: nonce("forth"), Seen: 4}})
+
+	if got := m.at(21, newDeduplicated(30, "a"))[0].Txn; got.Attempt != first || !got.Repeated {
+		t.Errorf("got %+v, want the first commit, which is in effect again", got)
+	}
+	if err := m.try(21, newDeduplicated(30, "a", "b")); hawser.CodeOf(err) != hawser.CodeRequestMismatch {
+		t.Errorf("other participants got %v, want a mismatch", err)
+	}
+}

@@ -29,8 +29,8 @@ type BeginTxn struct {
 	// Once lets the ID commit at most once, whatever the deadlines of its requests. It needs
 	// [table.Level7].
 	Once bool
-	// Deduplicate answers the request with the ID's newest commit, while the log has it and no rollback
-	// has undone it. Unlike Once, it protects no entry of the log. It needs [table.Level11].
+	// Deduplicate answers the request with the ID's newest commit that no rollback has undone, while the log
+	// has it. Unlike Once, it protects no entry of the log. It needs [table.Level11].
 	Deduplicate bool
 	// Step, if not nil, lets the transaction commit once in all repeats of a step. It excludes Once and
 	// Deduplicate, and needs [table.Level11].

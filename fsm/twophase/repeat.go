@@ -63,7 +63,7 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 		mayJoin := b.Deduplicate || (b.Once && t.Repeat.Once)
 		return mayJoin && t.Repeat.Content == asked.Repeat.Content
 	}
-	isCommitted, isHeldByUndone, err := b.checkCommit(c, used)
+	inEffect, isHeldByUndone, err := b.checkCommits(c, used)
 	if err != nil {
 		return res, true, err
 	}
@@ -74,10 +74,10 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 		res, err = c.repeated(same)
 	case used.abort != nil && isEqual(used.abort) && b.Deadline == used.abort.Repeat.Joined:
 		res, err = c.repeated(used.abort)
-	case isCommitted && isEqual(used.commit):
-		res, err = c.repeated(used.commit)
-	case isCommitted:
-		res, err = b.refuseDifferent(c, used.commit)
+	case inEffect != nil && isEqual(inEffect):
+		res, err = c.repeated(inEffect)
+	case inEffect != nil:
+		res, err = b.refuseDifferent(c, inEffect)
 	case isHeldByUndone:
 		res, err = c.Refuse(b.inUse("an undone commit", used.commit))
 	case b.isKeyedByID() && used.isHeldByAbort(b.Deadline):
@@ -92,19 +92,26 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 	return res, true, err
 }
 
-// checkCommit reports for a request with Deduplicate whether the ID has a commit that is in effect, or an
-// undone commit that keeps the request from beginning, as in [uses.isHeldByAbort].
-func (b *BeginTxn) checkCommit(c Txns, used uses) (isCommitted, isHeldByUndone bool, err error) {
+// checkCommits returns, for a request with Deduplicate, the ID's newest commit that is in effect. If there
+// is none, it reports whether an undone commit keeps the request from beginning, as in [uses.isHeldByAbort].
+func (b *BeginTxn) checkCommits(c Txns, used uses) (inEffect *table.TxnRecord, isHeldByUndone bool, err error) {
 	if !b.Deduplicate || used.commit == nil {
-		return false, false, nil
+		return nil, false, nil
 	}
-	info, err := c.describe(used.commit)
+	if info, err := c.describe(used.commit); err != nil || !info.Undone {
+		return used.commit, false, err
+	}
+	commits, _, err := c.commitsUpTo(used.commit) // a rollback may have brought back an older commit
 	if err != nil {
-		return false, false, err
+		return nil, false, err
+	}
+	for _, t := range commits[1:] {
+		if info, err := c.describe(t); err != nil || !info.Undone {
+			return t, false, err
+		}
 	}
 	hasRecord := used.live != nil && used.live.State == hawser.TxnCommitted
-	isRecent := hasRecord || b.Deadline <= used.commit.Repeat.Joined
-	return !info.Undone, info.Undone && isRecent, nil
+	return nil, hasRecord || b.Deadline <= used.commit.Repeat.Joined, nil
 }
 
 // isHeldByAbort reports whether an abort keeps a request with the given deadline from beginning. That
