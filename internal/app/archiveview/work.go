@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Work locates the journals, and the step commits, and summarizes the inboxes, of selected agents.
+// Work locates the journals and step commits of selected agents, and summarizes their inboxes.
 type Work struct {
 	view     View
 	agents   map[hawser.AgentID]*agentWork
