@@ -111,12 +111,10 @@ func TestTransact_CommitsOrAborts(t *testing.T) {
 			if revisions[0] != revisions[1] || revisions[0] != info.Revision {
 				t.Errorf("revisions %v, decided at %d", revisions, info.Revision)
 			}
-			if i == 1 { // check that the agents' client handles advance to the versions that the transaction created
-				for name, own := range owns {
-					waitFor(t, name+" goes on", func() bool {
-						return own.Agent().Head() == info.Participants[map[string]int{"a": 0, "b": 1}[name]].Version
-					})
-					if _, err := own.Save(t.Context(), []byte("between")); err != nil {
+			if i == 1 { // the owners can save on top of the versions that the transaction created
+				for _, p := range info.Participants {
+					name := p.Agent.Name
+					if _, err := owns[name].Save(t.Context(), []byte("between"), client.ExpectVersion(p.Version)); err != nil {
 						t.Errorf("%s: %v", name, err)
 					}
 				}
@@ -277,8 +275,7 @@ func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
 			}
 			mu.Unlock()
 		}
-		waitFor(t, "the handle goes on", func() bool { return own.Agent().Head() == 2 })
-		if _, err := own.Save(t.Context(), []byte("after")); err != nil {
+		if _, err := own.Save(t.Context(), []byte("after"), client.ExpectVersion(2)); err != nil {
 			t.Error(err)
 		}
 	})
