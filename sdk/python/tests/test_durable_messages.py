@@ -107,8 +107,8 @@ def test_a_timeout_keeps_its_first_deadline(db):
 def test_a_lost_response_neither_repeats_nor_loses_a_message(db, monkeypatch):
     save, lost = Appender.save, []
 
-    def lose_claim_and_response(self, own, state, labels, messages):
-        save(self, own, state, labels, messages)
+    def lose_claim_and_response(self, own, state, labels, messages, commits):
+        save(self, own, state, labels, messages, commits)
         if messages and not lost:
             lost.append(own.hold._lose("an outage"))
             own.head -= 1
