@@ -43,6 +43,18 @@ for (const runner of runners) {
     assert.deepEqual(results[5]?.versions, results[2]?.versions);
   });
 
+  test(`${runner}: a step that saves before it pays, and then fails, pays once`, async () => {
+    const account = new Account(hawser, runner);
+    const wallet = await account.finish(async (turn) => {
+      turn.state.notes = ["paying"];
+      await turn.save();
+      await account.pay(turn, 10);
+      if (account.attempts === 1) throw rateLimit();
+      return done;
+    });
+    assert.equal(wallet.credits, 90);
+  });
+
   test(`${runner}: a retried effect pays once, and the step pays beside it`, async () => {
     const account = new Account(hawser, runner);
     const wallet = await account.finish(async (turn) => {

@@ -94,9 +94,9 @@ export class Conflicts {
     return isFirst || (hasCommitted && this.#unreached().every(({ isSaved }) => isSaved));
   }
 
-  /** Reports whether a repeat passes a save that it has made before. That save must not forget the commits ahead. */
-  isReplayed(save: StepSave): boolean {
-    return this.#unreached().some(({ identity }) => identity !== undefined) && !isProgress(save);
+  /** Whether the node keeps a commit that the running attempt has not reached. */
+  get hasCommitsAhead(): boolean {
+    return this.#unreached().some(({ identity }) => identity !== undefined);
   }
 
   /** Records a save that has made the node forget the commits. The step is past a conflict once it has saved that write. */
@@ -120,13 +120,14 @@ export class Conflicts {
 }
 
 /** A save of a step. */
-interface StepSave {
+export interface StepSave {
   before: Encoded;
   after: Encoded;
   hasConsumed: boolean;
 }
 
-function isProgress({ before, after, hasConsumed }: StepSave): boolean {
+/** Reports whether a save changes the state, or consumes a message. */
+export function isProgress({ before, after, hasConsumed }: StepSave): boolean {
   return hasConsumed || !isSame(before, after);
 }
 

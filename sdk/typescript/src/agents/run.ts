@@ -868,7 +868,7 @@ export class Runner<S> {
     const known = own.cache.encode(turn.checkedState);
     const state = this.#unknown?.add(known, turn.checkedState) ?? known;
     const save = { before: this.voter?.saved ?? this.saved, after: state, hasConsumed: turn.consumed.length > 0 };
-    const endsStep = turn.savesProgress && !this.history.conflicts.isReplayed(save);
+    const endsStep = turn.savesProgress && !turn.attempt.mayRepeat(save);
     await turn.carry((messages) =>
       turn.output.commit((streamed) =>
         this.write(own, { ...state, ...messages, endsStep, labels: { ...turn.labels, ...labels, ...streamed } }),

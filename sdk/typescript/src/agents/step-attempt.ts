@@ -11,7 +11,7 @@ import type { Owned } from "../store/agent.js";
 import type { Message } from "../store/message.js";
 import type { EffectStream, TurnStream } from "../store/turn-stream.js";
 import type { Connection } from "../transport/connection.js";
-import type { Conflicts, StepCall } from "./conflicts.js";
+import { type Conflicts, isProgress, type StepCall, type StepSave } from "./conflicts.js";
 import { Occurrences } from "./occurrences.js";
 import type { StepCommits } from "./step-commits.js";
 import { type Committed, clusterStatus, type Initiator, type TxnCall } from "./transact.js";
@@ -52,6 +52,8 @@ export class StepAttempt implements Initiator {
   readonly commits: StepCommits;
   /** Whether this attempt has made a new commit. */
   hasCommitted = false;
+  /** Whether this attempt has begun a transaction. */
+  #hasTransacted = false;
   readonly #conflicts: Conflicts;
   readonly #turn: StepTurn;
   readonly #ensureVersion: () => Promise<void>;
@@ -101,6 +103,15 @@ export class StepAttempt implements Initiator {
     return work();
   }
 
+  /**
+   * Reports whether a save in the middle of the step may only repeat a save of an earlier attempt, perhaps in another
+   * process. It must then keep the commits that followed, or the step would pay again.
+   */
+  mayRepeat(save: StepSave): boolean {
+    if (this.status !== "running" || isProgress(save)) return false;
+    return !this.#hasTransacted || this.#conflicts.hasCommitsAhead;
+  }
+
   /** Records that a save has made the node forget the step's commits. */
   saved(): void {
     this.#occurrences = new Occurrences();
@@ -114,6 +125,7 @@ export class StepAttempt implements Initiator {
       const { agent, voter, output } = this.#turn;
       const effect = output.effect();
       this.#turn.checkConflict();
+      this.#hasTransacted = true;
       const sent = call.id ? this.#sendWithId(call, call.id, effect) : this.#sendOnce(call, effect);
       if (!call.id) this.commits.track(sent, agent.signal);
       if (call.db.namespace === agent.db.namespace && call.participants.some((each) => each.agent === agent.name))
