@@ -69,6 +69,20 @@ for (const runner of runners) {
     assert.equal(wallet.credits, 89);
   });
 
+  test(`${runner}: a repeat that skips its payment is reported, unless it makes the conflicting change`, async () => {
+    for (const chargesAlways of [false, true]) {
+      const account = new Account(hawser, runner);
+      await account.finish(async (turn) => {
+        const canPay = turn.state.credits >= 60;
+        if (canPay) await account.pay(turn, 60);
+        if (canPay || chargesAlways) turn.state.credits -= 1;
+        return done;
+      });
+      const warnings = account.lines.filter((line) => /did not reach .*\(transaction \w+\)/.test(line));
+      assert.equal(warnings.length, chargesAlways ? 0 : 1);
+    }
+  });
+
   test(`${runner}: a wallet that never stops receiving finishes its steps, and calls its model once each`, async (t) => {
     withholdFor(t, long.timeout);
     const account = new Account(hawser, runner);

@@ -7,6 +7,7 @@ import { hasCode, invalid } from "../base/errors.js";
 import { type Encoded, isSame } from "../codec/state.js";
 import { ChangedFields } from "./changed-fields.js";
 import { comparable, type StepConflict } from "./overlap.js";
+import type { Commit } from "./transact.js";
 
 const maxCalls = 1000; // that are remembered for one step
 
@@ -23,6 +24,8 @@ export interface StepCall {
 }
 
 interface Remembered extends StepCall {
+  /** The transaction, once it is known to have committed. */
+  txn?: string;
   /** Whether the running attempt has made this call. */
   isReached: boolean;
   /** Whether the call has certainly not committed. */
@@ -53,7 +56,7 @@ export class Conflicts {
   }
 
   /** Sends a transaction, unless it may be an earlier attempt's payment in another form. */
-  async guard<T>(call: StepCall, send: () => Promise<T>): Promise<T> {
+  async guard(call: StepCall, send: () => Promise<Commit>): Promise<Commit> {
     const known = this.#calls.find(({ id, identity }) => id === call.id && identity === call.identity);
     if (!known) this.#checkNew(call);
     const remembered = known ?? this.#remember(call);
@@ -61,7 +64,9 @@ export class Conflicts {
     remembered.isReached = true;
     remembered.hasFailed = false;
     try {
-      return await send();
+      const commit = await send();
+      remembered.txn = commit.txn;
+      return commit;
     } catch (error) {
       remembered.hasFailed = hasCode(error, "txn_aborted") || (!mayHaveCommitted && !hasCode(error, "outcome_unknown"));
       throw error;
@@ -77,7 +82,7 @@ export class Conflicts {
   }
 
   #remember(call: StepCall): Remembered {
-    const remembered = { ...call, isReached: true, hasFailed: false, isSaved: false };
+    const remembered: Remembered = { ...call, isReached: true, hasFailed: false, isSaved: false };
     const oldest = this.#calls.length < maxCalls ? -1 : this.#calls.findIndex(({ isSaved }) => isSaved);
     if (oldest >= 0) this.#calls.splice(oldest, 1);
     if (this.#calls.length < maxCalls) this.#calls.push(remembered);
@@ -110,6 +115,15 @@ export class Conflicts {
       call.identity = undefined;
       call.isSaved ||= call.isReached && hasProgressed;
     }
+  }
+
+  /**
+   * Returns the commits without an id that the last attempt has skipped, if it has also skipped the write that caused the
+   * conflict. The step has then probably paid for work that it has not done. `save` returns the step's final save.
+   */
+  skipped(save: () => StepSave): string[] {
+    const txns = this.#unreached().flatMap(({ id, txn, isSaved }) => (id || isSaved ? [] : (txn ?? [])));
+    return this.#last && txns.length > 0 && !hasChanged(save(), this.#last.path) ? txns : [];
   }
 
   /** Records that the step has ended, or that another process may have completed it. */

@@ -23,13 +23,13 @@ import { follow, sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
 import { ChangedFields } from "./changed-fields.js";
-import { Conflicts } from "./conflicts.js";
+import { Conflicts, type StepSave } from "./conflicts.js";
 import { comparable } from "./overlap.js";
 import { type Origins, placesOf, trace, unchangedMembers } from "./parts.js";
 import { answerTo, Questions } from "./question.js";
 import { outsideSteps, StepAttempt, type StepHistory } from "./step-attempt.js";
 import { StepCommits } from "./step-commits.js";
-import { StepWarnings } from "./step-warnings.js";
+import { StepWarnings, skippedCommit } from "./step-warnings.js";
 import { type NewVersions, type TransactOnceOptions, type TransactOptions, type TransactResult, transact } from "./transact.js";
 import { overtaken, type TxnRequest, Voter } from "./votes.js";
 
@@ -687,6 +687,7 @@ export class Runner<S> {
     try {
       const result = await this.monitor.detector.stepping(isRetry, () => turn.attempt.run(step));
       await turn.settle();
+      for (const txn of this.history.conflicts.skipped(() => this.#saveOf(turn))) this.#warnings.warn(skippedCommit, txn);
       this.history.conflicts.clear();
       return result === done;
     } catch (error) {
@@ -863,11 +864,17 @@ export class Runner<S> {
     if (!own.head) await this.write(own, { ...this.saved, send: [] });
   }
 
+  /** Encodes the step's state, and returns the change that a save would make. */
+  #saveOf(turn: Turn<S>): StepSave {
+    const known = turn.agent.cache.encode(turn.checkedState);
+    const after = this.#unknown?.add(known, turn.checkedState) ?? known;
+    return { before: this.voter?.saved ?? this.saved, after, hasConsumed: turn.consumed.length > 0 };
+  }
+
   /** Saves the step's state and messages. If the save fails, `turn` keeps the messages for the next save. */
   protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
-    const known = own.cache.encode(turn.checkedState);
-    const state = this.#unknown?.add(known, turn.checkedState) ?? known;
-    const save = { before: this.voter?.saved ?? this.saved, after: state, hasConsumed: turn.consumed.length > 0 };
+    const save = this.#saveOf(turn);
+    const state = save.after;
     const endsStep = turn.savesProgress && !turn.attempt.mayRepeat(save);
     await turn.carry((messages) =>
       turn.output.commit((streamed) =>

@@ -14,7 +14,7 @@ import type { Connection } from "../transport/connection.js";
 import { type Conflicts, isProgress, type StepCall, type StepSave } from "./conflicts.js";
 import { Occurrences } from "./occurrences.js";
 import type { StepCommits } from "./step-commits.js";
-import { type Committed, clusterStatus, type Initiator, type TxnCall } from "./transact.js";
+import { type Commit, clusterStatus, type Initiator, type TxnCall } from "./transact.js";
 import type { Voter } from "./votes.js";
 
 /** The attempt in which the caller runs. It is undefined in a runtime without `node:async_hooks`. */
@@ -119,7 +119,7 @@ export class StepAttempt implements Initiator {
   }
 
   /** Runs a transaction that the step has begun. */
-  transact(call: TxnCall): Promise<Committed> {
+  transact(call: TxnCall): Promise<Commit> {
     return this.afterSaves(async () => {
       if (this.status === "returned") return call.send();
       const { agent, voter, output } = this.#turn;
@@ -136,13 +136,13 @@ export class StepAttempt implements Initiator {
     });
   }
 
-  #sendWithId(call: TxnCall, id: string, effect: EffectStream | undefined): Promise<Committed> {
+  #sendWithId(call: TxnCall, id: string, effect: EffectStream | undefined): Promise<Commit> {
     const send = () => this.commits.recording(id, call.send);
     return effect || this.status === "failed" ? send() : this.#conflicts.guard(describe(call), send);
   }
 
   /** Sends a transaction with its identity. */
-  async #sendOnce(call: TxnCall, effect: EffectStream | undefined): Promise<Committed> {
+  async #sendOnce(call: TxnCall, effect: EffectStream | undefined): Promise<Commit> {
     const { db, send } = call;
     const own = this.#turn.agent;
     const hasFailed = this.status === "failed";

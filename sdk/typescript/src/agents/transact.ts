@@ -73,6 +73,11 @@ export interface StepIdentity {
   occurrence: number;
 }
 
+/** @internal A commit, with the id of its transaction. */
+export interface Commit extends Committed {
+  txn: string;
+}
+
 /** @internal One call of `transact`. */
 export interface TxnCall {
   db: Connection;
@@ -80,14 +85,14 @@ export interface TxnCall {
   /** The id that the program has chosen, if any. */
   id: string | undefined;
   /** Begins the transaction, and waits for its decision. */
-  send(step?: StepIdentity): Promise<Committed>;
+  send(step?: StepIdentity): Promise<Commit>;
 }
 
 /** @internal The step that calls `transact`. */
 export interface Initiator {
   /** If set, it must be called when the transaction turns out to need a wait: see `Agent.beginWait`. */
   readonly beginWait: (() => () => void) | undefined;
-  transact(call: TxnCall): Promise<Committed>;
+  transact(call: TxnCall): Promise<Commit>;
 }
 
 /** A transaction as it is sent, apart from its deadline. */
@@ -157,7 +162,7 @@ export async function transact(
 }
 
 /** Sends a transaction as soon as its id is free, and waits for its decision. */
-async function commit(db: Connection, request: Request, signal: AbortSignal | undefined): Promise<Committed> {
+async function commit(db: Connection, request: Request, signal: AbortSignal | undefined): Promise<Commit> {
   const { id: onceId, timeout } = request;
   for (;;) {
     try {
@@ -190,7 +195,7 @@ export async function clusterStatus(db: Connection): Promise<{ machine_time: str
 }
 
 /** Sends a transaction with a new deadline, and waits for its decision. */
-async function attempt(db: Connection, request: Request): Promise<Committed> {
+async function attempt(db: Connection, request: Request): Promise<Commit> {
   const { participants, timeout, step, id = random(16) } = request;
   const once = request.id !== undefined;
   const { machine_time, feature_level = 0 } = await clusterStatus(db);
@@ -201,7 +206,7 @@ async function attempt(db: Connection, request: Request): Promise<Committed> {
     const versions = Object.fromEntries(decided.participants.map(({ agent, version = 0 }) => [agent, version]));
     // After a lost response, the node marks this call's own commit as a repeat.
     const repeated = once ? decided.repeated === true && decided.deadline_at !== deadline : decided.txn !== id;
-    return { versions, repeated };
+    return { txn: decided.txn, versions, repeated };
   } catch (error) {
     if (!(error instanceof HawserError)) throw error;
     const { code, detail } = error;
