@@ -83,6 +83,22 @@ for (const runner of runners) {
     }
   });
 
+  test(`${runner}: a loop that charges a fee, pays and saves for each message finishes`, async () => {
+    const account = new Account(hawser, runner);
+    const wallet = await account.finish(
+      async (turn) => {
+        while ((await turn.receive(long))?.json() === "buy") {
+          turn.state.credits -= 1;
+          await account.pay(turn, 10);
+          await turn.save();
+        }
+        return done;
+      },
+      ["buy", "buy", "buy", "end"],
+    );
+    assert.deepEqual([wallet.credits, backoffs(account)], [67, 0]);
+  });
+
   test(`${runner}: a wallet that never stops receiving finishes its steps, and calls its model once each`, async (t) => {
     withholdFor(t, long.timeout);
     const account = new Account(hawser, runner);
@@ -174,6 +190,12 @@ const unsafeSteps: Record<string, (turn: WalletTurn, account: Account) => Promis
     turn.state.notes.push("paying");
     await turn.save();
     await account.pay(turn, 10);
+  },
+  "a message that it has saved with its payment": async (turn, account) => {
+    if (account.attempts === 1) await turn.agent.send("another");
+    await turn.receive();
+    await account.pay(turn, 10);
+    await turn.save();
   },
   "a save after its payment": async (turn, account) => {
     await account.pay(turn, 10);

@@ -21,6 +21,14 @@ export interface StepCall {
   agents: string;
   /** The participants with their payloads. */
   payloads: string;
+  /** The first message that the step had taken and not saved, if any. */
+  firstMessage: number | undefined;
+}
+
+/** An attempt that has ended with a conflict. */
+interface Conflicted extends Pick<StepCall, "firstMessage"> {
+  /** Whether it has made a new commit. */
+  hasCommitted: boolean;
 }
 
 interface Remembered extends StepCall {
@@ -37,6 +45,8 @@ interface Remembered extends StepCall {
 /** The conflicts of one agent's current step, and the transactions that its repeat must reach. */
 export class Conflicts {
   #last: StepConflict | undefined;
+  /** The first message that the last conflict has returned to the inbox, if any. */
+  #returned: number | undefined;
   #calls: Remembered[] = [];
 
   /** Whether an attempt has had a conflict, and the step has not got past it. */
@@ -73,8 +83,11 @@ export class Conflicts {
     }
   }
 
-  #checkNew({ agents, payloads }: StepCall): void {
-    const isSimilar = (earlier: Remembered) => (earlier.isSaved ? earlier.payloads === payloads : earlier.agents === agents);
+  #checkNew({ agents, payloads, firstMessage }: StepCall): void {
+    // A loop that has taken the returned message again is past the payments that it saved for earlier messages.
+    const isPastSaved = firstMessage !== undefined && firstMessage === this.#returned;
+    const isSimilar = (earlier: Remembered) =>
+      earlier.isSaved ? !isPastSaved && earlier.payloads === payloads : earlier.agents === agents;
     if (!this.#last || !this.#unreached().some(isSimilar)) return;
     const problem = "this transaction may repeat one that the step committed before it was repeated, so it was not sent";
     const remedy = 'see "Save the order first" in the manual';
@@ -93,9 +106,10 @@ export class Conflicts {
    * Records the conflict of an attempt, and reports whether the step is repeated without a backoff: after its first
    * conflict, or if the attempt has made progress by a new commit.
    */
-  record(conflict: StepConflict, hasCommitted: boolean): boolean {
+  record(conflict: StepConflict, { hasCommitted, firstMessage }: Conflicted): boolean {
     const isFirst = !this.#last;
     this.#last = conflict;
+    this.#returned = firstMessage;
     return isFirst || (hasCommitted && this.#unreached().every(({ isSaved }) => isSaved));
   }
 

@@ -657,8 +657,7 @@ export class Runner<S> {
         await turn.output.reset();
         const conflict = this.voter?.conflict;
         if (conflict) {
-          if (this.history.conflicts.record(conflict, turn.attempt.hasCommitted))
-            this.#log(`repeating the step: ${conflict.message}`);
+          if (this.history.conflicts.record(conflict, turn.attempt)) this.#log(`repeating the step: ${conflict.message}`);
           else await this.betweenSteps(own, () => this.backOff(conflict, own));
           continue;
         }

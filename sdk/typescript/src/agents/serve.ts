@@ -454,7 +454,7 @@ class DueRunner<S> extends Runner<S> {
       await turn.output.reset();
       const conflict = this.voter?.conflict;
       if (!conflict) throw error;
-      if (!this.history.conflicts.record(conflict, turn.attempt.hasCommitted)) throw conflict;
+      if (!this.history.conflicts.record(conflict, turn.attempt)) throw conflict;
       this.#handled = handledBefore;
       this.#readLabels(); // the step may have saved in its middle
       return undefined;

@@ -76,6 +76,11 @@ export class StepAttempt implements Initiator {
     return this.#turn.agent.beginWait;
   }
 
+  /** The number of the first message that the step has taken since its last save, if any. */
+  get firstMessage(): number | undefined {
+    return this.#turn.consumed[0]?.number;
+  }
+
   /** Calls the step's function. */
   async run<T>(step: () => Promise<T> | T): Promise<T> {
     this.commits.beginAttempt();
@@ -138,7 +143,7 @@ export class StepAttempt implements Initiator {
 
   #sendWithId(call: TxnCall, id: string, effect: EffectStream | undefined): Promise<Commit> {
     const send = () => this.commits.recording(id, call.send);
-    return effect || this.status === "failed" ? send() : this.#conflicts.guard(describe(call), send);
+    return effect || this.status === "failed" ? send() : this.#conflicts.guard(describe(call, this.firstMessage), send);
   }
 
   /** Sends a transaction with its identity. */
@@ -147,6 +152,7 @@ export class StepAttempt implements Initiator {
     const own = this.#turn.agent;
     const hasFailed = this.status === "failed";
     const scope = effect ? this.#scopeOf(effect) : `messages/${this.#turn.consumed.map(({ number }) => number).join(",")}`;
+    const described = describe(call, this.firstMessage);
     const occurrences = effect ? (this.#inEffects.get(effect) ?? new Occurrences()) : this.#occurrences;
     if (effect) this.#inEffects.set(effect, occurrences);
     if (!(await isSameCluster(db, own.db))) return send();
@@ -157,7 +163,6 @@ export class StepAttempt implements Initiator {
       );
     }
     await this.#ensureVersion();
-    const described = describe(call);
     const [occurrence, free] = occurrences.take(JSON.stringify([scope, described.payloads]));
     const namespace = db.namespace === own.db.namespace ? undefined : own.db.namespace;
     const step = { namespace, agent: own.name, fence: own.hold.fence, after: own.head, scope, occurrence };
@@ -179,10 +184,10 @@ export class StepAttempt implements Initiator {
 }
 
 /** Describes a transaction independently of the order of its participants. */
-function describe({ db, id, participants }: TxnCall): StepCall {
+function describe({ db, id, participants }: TxnCall, firstMessage: number | undefined): StepCall {
   const sorted = participants.toSorted((a, b) => (a.agent < b.agent ? -1 : 1));
   const agents = JSON.stringify([db.namespace, sorted.map(({ agent }) => agent)]);
-  return { id, identity: undefined, agents, payloads: JSON.stringify([db.namespace, sorted]) };
+  return { id, identity: undefined, agents, payloads: JSON.stringify([db.namespace, sorted]), firstMessage };
 }
 
 /** Reports whether a client belongs to the same cluster as the client `known`, which has had a response. */
