@@ -366,7 +366,7 @@ export class Turn<S> {
   /**
    * Starts a transaction that commits once, however often the step is repeated. A repeat that passes the same payloads
    * gets the first commit, marked as `repeated`. Equal calls within one step commit one transaction each. If the
-   * payload or the decision to pay can differ in a repeat, see "Pay from a step" in the manual.
+   * payload or the decision to pay can differ in a repeat, see "Save the order first" in the manual.
    */
   transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<NewVersions>;
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<unknown> {
@@ -381,8 +381,8 @@ export class Turn<S> {
   }
 
   /**
-   * @internal Throws if the attempt has a conflict, so that it does nothing more outside. Call it before anything that
-   *   ends the step's opening. It never throws inside an effect, whose outcome would become unknown.
+   * @internal Throws if the attempt has a conflict, so that it does nothing more outside. It never throws inside an
+   *   effect, whose outcome would become unknown. After this call, no wait counts as the step's opening wait.
    */
   checkConflict(): void {
     this.#isOpening = false;

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Tracks the transactions of one agent's step across its attempts.
+// Tracks a step's transactions in flight, and finds those with an id that its repeat does not reach.
 
 import { hasCode } from "../base/errors.js";
 import { unlessAborted } from "../tasks/waits.js";
