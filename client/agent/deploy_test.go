@@ -119,13 +119,14 @@ func TestDeploy_NewFieldInItems(t *testing.T) {
 
 type openOrder[T any] struct{ Open T }
 
-// Claim: an old build carries a new field into the next value of a struct, but not of a pointer.
+// Claim: an old build carries a new field into the next value neither of a struct nor of a pointer.
 func TestDeploy_NewFieldInResetStruct(t *testing.T) {
 	deploy(t, func(d deployment) {
 		runChange(d, func(s *openOrder[newSeat]) { s.Open = newSeat{1, 20} })
-		runChange(d, func(s *openOrder[oldSeat]) { s.Open = oldSeat{} })
-		runChange(d, func(s *openOrder[oldSeat]) { s.Open = oldSeat{2} })
-		d.expectState(`{"Open":{"Bookings":2,"Price":20}}`)
+		d.expectSchemaError(tryChange(d, agent.Config[openOrder[oldSeat]]{}, func(s *openOrder[oldSeat]) { s.Open = oldSeat{} }))
+		d.expectSchemaError(tryChange(d, agent.Config[openOrder[oldSeat]]{}, func(s *openOrder[oldSeat]) { s.Open = oldSeat{2} }))
+		runChange(d, func(*openOrder[oldSeat]) {})
+		d.expectState(`{"Open":{"Bookings":1,"Price":20}}`)
 	}, func(d deployment) {
 		runChange(d, func(s *openOrder[*oldSeat]) { s.Open = &oldSeat{1} })
 		runChange(d, func(s *openOrder[*newSeat]) { s.Open.Price = 20 })

@@ -5,7 +5,6 @@ package unknown
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 )
@@ -13,6 +12,7 @@ import (
 const (
 	reasonEqual    = "the step moved or removed one of several equal objects"
 	reasonReplaced = "the step replaced its object, or removed that object and added a similar one"
+	reasonChanged  = "the step changed or replaced its struct, which may now be another record"
 )
 
 // matcher pairs the objects of a state before and after a step.
@@ -35,7 +35,7 @@ func match(before, after *node) (map[*node]*node, error) {
 	if err := m.pairEqual(func(n *node) string { return n.slot + n.text }); err != nil {
 		return nil, err
 	}
-	if err := m.pairEqual(func(n *node) string { return n.text }); err != nil {
+	if err := m.pairEqual(func(n *node) string { return fmt.Sprint(n.structType) + n.text }); err != nil {
 		return nil, err
 	}
 	slots, names := map[string]bool{}, map[string]bool{} // of the new objects that may be changed copies
@@ -150,31 +150,37 @@ func unknownText(old *node) string {
 	return text.String()
 }
 
-// pairPlaces pairs each changed struct or map with the previous value of its variable.
+// pairPlaces checks each variable whose object has changed. Only a pointer shows that a changed struct is still
+// the same record, so no unknown field may stay in such a variable, or move into it. A map is no record, and
+// remains the same object.
 func (m *matcher) pairPlaces() error {
 	byPlace := map[place]*node{}
 	for _, old := range m.olds {
-		if old.place.path != "" && old.pointer == nil {
+		if old.place.path != "" {
 			byPlace[old.place] = old
 		}
 	}
-	added := map[reflect.Type]bool{} // the types of the new structs that have no previous value
-	for _, n := range m.freeNews(m.news) {
-		if n.structType != nil && (byPlace[n.place] == nil || n.pointer != nil) {
-			added[n.structType] = true
-		}
-	}
-	for _, n := range m.freeNews(m.news) {
-		old := byPlace[n.place]
-		if old == nil || n.pointer != nil {
+	for _, n := range m.news {
+		old, source := byPlace[n.place], m.sources[n]
+		if old == nil || old == source {
 			continue
 		}
-		if _, isMoved := m.taken[old]; isMoved || added[old.structType] { // the step may have moved the old value
-			if err := m.check("the step changed its object, and may have moved or copied it", old); err != nil {
+		if source != nil && !m.taken[source] { // the step may have changed the value into that of another record
+			if err := m.check(reasonChanged, source); err != nil {
 				return err
 			}
 		}
-		m.sources[n], m.taken[old] = old, false
+		if old.pointer != nil || n.pointer != nil {
+			continue
+		}
+		if !old.isMap || old.unknown != nil {
+			if err := m.check(reasonChanged, old); err != nil {
+				return err
+			}
+		}
+		if source == nil {
+			m.sources[n], m.taken[old] = old, false
+		}
 	}
 	return nil
 }

@@ -33,6 +33,8 @@ type node struct {
 	declared map[string][]int
 	// structType is the type of that struct, or nil.
 	structType reflect.Type
+	// isMap is set if the node was encoded from a map.
+	isMap bool
 	// tree holds the objects in the node, in the order of the JSON. An object is its own first element.
 	tree []*node
 	// unknown holds the members that decoding has dropped from the stored object.
@@ -122,6 +124,7 @@ func (n *node) bind(v reflect.Value) {
 	}
 	if n.isObject() {
 		n.tree = []*node{n}
+		n.isMap = v.Kind() == reflect.Map
 		if v.Kind() == reflect.Struct {
 			n.declared = jsontype.Members(v.Type())
 			n.structType = v.Type()

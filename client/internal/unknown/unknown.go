@@ -5,8 +5,8 @@
 // the program may need them.
 //
 // A field is unknown if decoding and encoding the state drops it. The field belongs to its object,
-// and a save adds it to that object's successor: the object behind the same pointer, an equal copy,
-// or the object in the same variable. docs/reference/run.md has the rules.
+// and a save adds it to that object's successor: the object behind the same pointer, or an equal copy.
+// A changed struct without a pointer may be another record, so it has no successor. docs/reference/run.md has the rules.
 package unknown
 
 import (

@@ -4,6 +4,7 @@
 package unknown_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,14 +53,12 @@ func step[S any](t *testing.T, stored []byte, change func(*S)) ([]byte, error) {
 }
 
 // safeEdits is the number of kinds of edit that are never ambiguous alone.
-const safeEdits = 11
+const safeEdits = 8
 
 // edit makes one kind of change. Each list must have an item.
 func edit[T any](o *order[T], kind int, fresh T, increment func(*T)) {
 	[]func(){
-		func() { increment(&o.Main) },
 		func() { increment(o.Pointers[0]) },
-		func() { v := o.Named["a"]; increment(&v); o.Named["a"] = v },
 		func() { slices.Reverse(o.Values) },
 		func() { slices.Reverse(o.Pointers) },
 		func() { o.Values = slices.Delete(o.Values, 0, 1) },
@@ -70,6 +69,10 @@ func edit[T any](o *order[T], kind int, fresh T, increment func(*T)) {
 		func() { o.Main, o.Values[0] = o.Values[0], o.Main },
 		func() { increment(&o.Values[0]) },
 		func() { o.Pointers[0] = &fresh },
+		func() { increment(&o.Main) },
+		func() { v := o.Named["a"]; increment(&v); o.Named["a"] = v },
+		func() { o.Main = fresh },
+		func() { o.Named["a"] = fresh },
 	}[kind]()
 }
 
@@ -81,7 +84,7 @@ func TestFields_EqualTheNewBuild(t *testing.T) {
 		compareBuilds(t, steps[0], func(int) bool { return true })
 		compareBuilds(t, steps[0], func(id int) bool { return id == 1 })
 		compareBuilds(t, steps[0], func(id int) bool { return id%2 == 0 })
-		for kind := 0; kind < safeEdits+2 && len(steps[0]) < 3; kind++ {
+		for kind := 0; kind < safeEdits+7 && len(steps[0]) < 3; kind++ {
 			steps = append(steps, append(slices.Clone(steps[0]), kind))
 		}
 	}
@@ -96,8 +99,7 @@ func compareBuilds(t *testing.T, kinds []int, hasNote func(id int) bool) {
 		}
 		return notedItem{ID: id}
 	}
-	first := next()
-	want := order[notedItem]{Main: first, Named: map[string]notedItem{"a": next(), "b": next()}}
+	want := order[notedItem]{Main: next(), Named: map[string]notedItem{"a": next(), "b": next()}}
 	for range 4 {
 		want.Values, want.Pointers = append(want.Values, next()), append(want.Pointers, new(next()))
 	}
@@ -110,14 +112,50 @@ func compareBuilds(t *testing.T, kinds []int, hasNote func(id int) bool) {
 	if _, ok := errors.AsType[*unknown.AmbiguousError](err); ok && (len(kinds) > 1 || kinds[0] >= safeEdits) {
 		return
 	}
-	// Overwriting a struct with a new value cannot be distinguished from changing its fields.
-	isMoved := slices.ContainsFunc(want.Values, func(v notedItem) bool { return v.ID == first.ID })
-	if !isMoved && want.Main.Note == "" && (want.Main.N > 0 || want.Main.ID >= 100) {
-		want.Main.Note = first.Note
-	}
 	var got order[notedItem]
 	if err != nil || json.Unmarshal(saved, &got) != nil || !reflect.DeepEqual(got, want) {
 		t.Fatalf("edits %v: %v\n got %s\nwant %s", kinds, err, saved, encode(t, want))
+	}
+}
+
+// Claim: a field never follows a value into a variable that may hold another record, and never stays behind
+// in one. It is kept while other records change.
+func TestFields_OtherRecord(t *testing.T) {
+	type invoice struct {
+		Number int
+		Line   item
+	}
+	type other struct{ ID, N int }
+	type shop struct {
+		Open     invoice
+		Accounts map[string]item
+		Pointers map[string]*item
+		Other    *other
+	}
+	const (
+		nested   = `{"Open":{"Number":17,"Line":{"Coupon":"x"}}}`
+		accounts = `{"Accounts":{"a":{"N":1,"Coupon":"x"},"b":{"N":2}}}`
+		pointers = `{"Pointers":{"a":{"N":1,"Coupon":"x"},"b":{"N":2}}}`
+	)
+	for name, c := range map[string]struct {
+		stored string
+		change func(*shop)
+		isKept bool
+	}{
+		"an equal part of the next record":  {nested, func(s *shop) { s.Open = invoice{Number: 18} }, false},
+		"a transfer that looks like a swap": {accounts, func(s *shop) { s.Accounts["a"], s.Accounts["b"] = item{N: 2}, item{N: 1} }, false},
+		"the same with new pointers":        {pointers, func(s *shop) { s.Pointers["a"], s.Pointers["b"] = &item{N: 2}, &item{N: 1} }, false},
+		"a change that looks like a move":   {accounts, func(s *shop) { s.Accounts = map[string]item{"b": {N: 1}} }, false},
+		"an equal value of another type":    {accounts, func(s *shop) { s.Other = &other{N: 1}; delete(s.Accounts, "a") }, false},
+		"another entry":                     {accounts, func(s *shop) { s.Accounts["b"], s.Accounts["c"] = item{N: 3}, item{N: 4} }, true},
+		"a new key":                         {accounts, func(s *shop) { s.Accounts["c"] = s.Accounts["a"]; delete(s.Accounts, "a") }, true},
+		"swapped pointers":                  {pointers, func(s *shop) { s.Pointers["a"], s.Pointers["b"] = s.Pointers["b"], s.Pointers["a"] }, true},
+	} {
+		saved, err := step(t, []byte(c.stored), c.change)
+		_, isAmbiguous := errors.AsType[*unknown.AmbiguousError](err)
+		if isAmbiguous == c.isKept || bytes.Contains(saved, []byte(`"N":1,"Coupon"`)) != c.isKept {
+			t.Errorf("%s: got %s and %v, want the field kept: %t", name, saved, err, c.isKept)
+		}
 	}
 }
 

@@ -78,7 +78,7 @@ func run() error {
 
 // serve serves the program's agents with the state type S.
 func serve[S any](ctx context.Context, c *client.Client, p *program, w world) error {
-	cfg := agent.Config[S]{Schema: p.Schema, TTL: time.Duration(p.TTL) * time.Second, Grace: time.Duration(p.Grace) * time.Second}
+	cfg := agent.Config[S]{New: newState[S], Schema: p.Schema, TTL: time.Duration(p.TTL) * time.Second, Grace: time.Duration(p.Grace) * time.Second}
 	for schema, moves := range p.Migrations {
 		cfg.Migrations = append(cfg.Migrations, agent.Migration{From: schema, To: p.Schema, Migrate: migration(moves)})
 	}

@@ -20,10 +20,11 @@ var servers = []func(context.Context, *client.Client, *program, world) error{
 	serve[reordered], serve[renamed], serve[moved], serve[withoutNote],
 }
 
+// first is the oldest state. The profile is a pointer, so that an old build can change it and keep its new fields.
 type first struct {
 	Count   int         `json:"count"`
 	Status  twoStatuses `json:"status"`
-	Profile profile     `json:"profile"`
+	Profile *profile    `json:"profile"`
 	Tags    []int       `json:"tags"`
 	Log     []int       `json:"log"`
 }
@@ -31,7 +32,7 @@ type first struct {
 type withNote struct {
 	Count   int         `json:"count"`
 	Status  twoStatuses `json:"status"`
-	Profile profile     `json:"profile"`
+	Profile *profile    `json:"profile"`
 	Tags    []int       `json:"tags"`
 	Note    string      `json:"note"`
 	Log     []int       `json:"log"`
@@ -40,52 +41,52 @@ type withNote struct {
 type withThirdStatus struct {
 	Count   int           `json:"count"`
 	Status  threeStatuses `json:"status"`
-	Profile profile       `json:"profile"`
+	Profile *profile      `json:"profile"`
 	Tags    []int         `json:"tags"`
 	Note    string        `json:"note"`
 	Log     []int         `json:"log"`
 }
 
 type withVisits struct {
-	Count   int               `json:"count"`
-	Status  threeStatuses     `json:"status"`
-	Profile profileWithVisits `json:"profile"`
-	Tags    []int             `json:"tags"`
-	Note    string            `json:"note"`
-	Log     []int             `json:"log"`
+	Count   int                `json:"count"`
+	Status  threeStatuses      `json:"status"`
+	Profile *profileWithVisits `json:"profile"`
+	Tags    []int              `json:"tags"`
+	Note    string             `json:"note"`
+	Log     []int              `json:"log"`
 }
 
 type reordered struct {
-	Profile profileWithVisits `json:"profile"`
-	Note    string            `json:"note"`
-	Tags    []int             `json:"tags"`
-	Status  threeStatuses     `json:"status"`
-	Count   int               `json:"count"`
-	Log     []int             `json:"log"`
+	Profile *profileWithVisits `json:"profile"`
+	Note    string             `json:"note"`
+	Tags    []int              `json:"tags"`
+	Status  threeStatuses      `json:"status"`
+	Count   int                `json:"count"`
+	Log     []int              `json:"log"`
 }
 
 type renamed struct {
-	Profile profileWithVisits `json:"profile"`
-	Note    string            `json:"note"`
-	Tags    []int             `json:"tags"`
-	Status  threeStatuses     `json:"status"`
-	Count   int               `json:"count_new"`
-	Log     []int             `json:"log"`
+	Profile *profileWithVisits `json:"profile"`
+	Note    string             `json:"note"`
+	Tags    []int              `json:"tags"`
+	Status  threeStatuses      `json:"status"`
+	Count   int                `json:"count_new"`
+	Log     []int              `json:"log"`
 }
 
 type moved struct {
-	Profile profileWithTags `json:"profile"`
-	Note    string          `json:"note"`
-	Status  threeStatuses   `json:"status"`
-	Count   int             `json:"count_new"`
-	Log     []int           `json:"log"`
+	Profile *profileWithTags `json:"profile"`
+	Note    string           `json:"note"`
+	Status  threeStatuses    `json:"status"`
+	Count   int              `json:"count_new"`
+	Log     []int            `json:"log"`
 }
 
 type withoutNote struct {
-	Profile profileWithTags `json:"profile"`
-	Status  threeStatuses   `json:"status"`
-	Count   int             `json:"count_new"`
-	Log     []int           `json:"log"`
+	Profile *profileWithTags `json:"profile"`
+	Status  threeStatuses    `json:"status"`
+	Count   int              `json:"count_new"`
+	Log     []int            `json:"log"`
 }
 
 type profile struct {
@@ -121,6 +122,13 @@ func setEnum[E ~string](e *E, text []byte, values ...E) error {
 	}
 	*e = E(text)
 	return nil
+}
+
+// newState returns a state with an empty profile.
+func newState[S any]() *S {
+	state := new(S)
+	_ = json.Unmarshal([]byte(`{"profile":{}}`), state) // every state type has that field
+	return state
 }
 
 // set assigns the field of state that has a dotted JSON path. It fails if the type has no such field.
