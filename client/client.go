@@ -14,7 +14,6 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/cpugate"
 	"github.com/hawserdb/hawser/client/internal/link"
-	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/internal/config"
 )
 
@@ -50,7 +49,6 @@ type shared struct {
 	// after a claim ends, because this client may own the agent again.
 	receipts receipts
 	warnings warnings
-	losses   roundtrip.Checker
 }
 
 // Dial returns a client for the cluster at cfg.Endpoints. It does not block: connections are opened

@@ -6,8 +6,10 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/exact"
 	"github.com/hawserdb/hawser/client/internal/roundtrip"
 )
 
@@ -15,11 +17,10 @@ import (
 const jsonContentType = "application/json"
 
 // SaveJSON encodes value as JSON and saves it like [Agent.Save]. The content type is
-// application/json unless an option overrides it. The error matches hawser.ErrInvalid if value
-// cannot be encoded.
+// application/json unless an option overrides it.
 //
-// The client logs one warning for each field that a restore would not return, such as an unexported
-// field, or a large integer in an interface. The tag `json:"-"` marks a field that is meant to be lost.
+// The error matches hawser.ErrInvalid if value cannot be encoded, or if a restore would not return some of
+// its data, such as that of an unexported field. The tag `json:"-"` marks a field that is meant to be lost.
 func SaveJSON[T any](ctx context.Context, a *Agent, value T, opts ...SaveOption) (hawser.Version, error) {
 	return a.saveJSON(ctx, a.Save, value, opts)
 }
@@ -46,7 +47,9 @@ func (a *Agent) encodeJSON(ctx context.Context, value any) ([]byte, error) {
 	if err != nil {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: a.id.String(), Msg: "cannot encode the value as JSON", Err: err}
 	}
-	a.client.losses.Saved(a.client.cfg.Logger, roundtrip.State{Agent: a.id.String(), Value: value, Data: state})
+	if err := roundtrip.CheckState(value, state); err != nil {
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: a.id.String(), Msg: fmt.Sprintf("cannot store the %T", value), Err: err}
+	}
 	return state, nil
 }
 
@@ -54,6 +57,8 @@ func (a *Agent) encodeJSON(ctx context.Context, value any) ([]byte, error) {
 // decoded into T, the error matches hawser.ErrInvalid, and the handle's position still moves. To
 // also get the version, messages or open effects, call [Agent.Restore] and then
 // [Checkpoint.DecodeJSON].
+//
+// RestoreJSON applies no migrations. To read an agent of package agent, use its Service.Load or Config.Load.
 func RestoreJSON[T any](ctx context.Context, a *Agent, opts ...RestoreOption) (T, error) {
 	var value, none T
 	cp, err := a.Restore(ctx, opts...)
@@ -64,14 +69,13 @@ func RestoreJSON[T any](ctx context.Context, a *Agent, opts ...RestoreOption) (T
 	if err := cp.DecodeJSON(&value); err != nil {
 		return none, err
 	}
-	a.client.losses.Restored(a.client.cfg.Logger, roundtrip.State{Agent: a.id.String(), Value: &value, Data: cp.State})
 	return value, nil
 }
 
-// DecodeJSON decodes the state as JSON into value, which must be a pointer. The error matches
-// hawser.ErrInvalid if decoding fails.
+// DecodeJSON decodes the state as JSON into value, which must be a pointer. It decodes numbers as the
+// function [DecodeJSON] does. The error matches hawser.ErrInvalid if decoding fails.
 func (c Checkpoint) DecodeJSON(value any) error {
-	if err := json.Unmarshal(c.State, value); err != nil {
+	if err := exact.Unmarshal(c.State, value); err != nil {
 		return &hawser.Error{
 			Code: hawser.CodeInvalid, Op: "restore", Key: c.Version.Agent.String(),
 			Msg: "cannot decode the state as JSON into the given type; use Restore to get the raw bytes", Err: err,

@@ -14,34 +14,22 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/exact"
 	"github.com/hawserdb/hawser/client/internal/payload"
+	"github.com/hawserdb/hawser/client/internal/roundtrip"
 )
 
 // DecodeJSON decodes the payload of a message or of a [TxnRequest]. The error matches hawser.ErrInvalid.
+//
+// In an interface, a number becomes a float64, unless it is an integer that a float64 would change. Such an
+// integer becomes a json.Number.
 func DecodeJSON[T any](data []byte) (T, error) {
 	var value, none T
-	if err := json.Unmarshal(data, &value); err != nil {
+	if err := exact.Unmarshal(data, &value); err != nil {
 		return none, &hawser.Error{Code: hawser.CodeInvalid, Op: "decode", Msg: fmt.Sprintf("the payload is not the JSON of a %T", value), Err: err}
 	}
 	return value, nil
 }
-
-// encoderOf returns the encoder that logs to the logger of a client or a runner.
-func encoderOf(source any) payload.Encoder {
-	if s, ok := source.(interface{ encoder() payload.Encoder }); ok {
-		return s.encoder()
-	}
-	return payload.EncoderOf(source)
-}
-
-func (c *Client) encoder() payload.Encoder {
-	return payload.Encoder{Logger: c.cfg.Logger, Losses: &c.losses}
-}
-
-func (s *Sender) encoder() payload.Encoder    { return s.client.encoder() }
-func (a *Agent) encoder() payload.Encoder     { return a.client.encoder() }
-func (c *Claim) encoder() payload.Encoder     { return c.agent.encoder() }
-func (q *Questions) encoder() payload.Encoder { return q.claim.encoder() }
 
 // MessageSender sends the message of [SendJSON]. *Client and *Sender implement it.
 type MessageSender interface {
@@ -51,7 +39,7 @@ type MessageSender interface {
 // SendJSON sends value as JSON, like [Client.Send]. It encodes and checks value as [EffectJSON] does.
 // A step uses Turn.SendJSON instead.
 func SendJSON[T any](ctx context.Context, from MessageSender, agent string, value T, opts ...MessageOption) (hawser.Message, error) {
-	data, err := encoderOf(from).Encode("send", agent, value)
+	data, err := payload.Encode("send", agent, value)
 	if err != nil {
 		return hawser.Message{}, err
 	}
@@ -59,12 +47,11 @@ func SendJSON[T any](ctx context.Context, from MessageSender, agent string, valu
 }
 
 // TransactJSON is like [Client.Transact]. It adds a participant to t for each key of payloads, and
-// encodes the participant's payload as JSON. It logs a warning for each field that decoding would not
-// return.
+// encodes the participant's payload as JSON. Like [SaveJSON], it refuses a payload that would lose data.
 func TransactJSON[T any](ctx context.Context, c *Client, t Txn, payloads map[string]T) (hawser.TxnInfo, error) {
 	t.Participants = slices.Clone(t.Participants)
 	for _, agent := range slices.Sorted(maps.Keys(payloads)) {
-		data, err := c.encoder().EncodeStable("begin transaction", agent, payloads[agent])
+		data, err := payload.EncodeStable("begin transaction", agent, payloads[agent])
 		if err != nil {
 			return hawser.TxnInfo{}, err
 		}
@@ -79,8 +66,8 @@ type EffectRunner interface {
 }
 
 // EffectJSON is like [Agent.Effect], and records the result as JSON. The first call also returns the
-// decoded record, so every repetition gets the same value. Like [SaveJSON], EffectJSON logs one warning
-// for each field that decoding does not return.
+// decoded record, so every repetition gets the same value. Like [SaveJSON], EffectJSON refuses a result
+// that would lose data. If T shows the loss, as with an unexported field, it does so without calling run.
 //
 // The responses of the OpenAI and Anthropic SDKs are recorded as the provider sent them, also within
 // another value. That applies to every struct without an encoder whose method RawJSON() string returns
@@ -88,11 +75,15 @@ type EffectRunner interface {
 //
 // An effect that was resolved without a result returns the zero value. If T is a string type or any, a
 // record that is not JSON is returned as text, and a string type also accepts a number or a boolean. If
-// the result cannot be encoded or decoded, EffectJSON returns an error, but the effect is done and does
-// not run again.
+// the result is refused after the call, or cannot be decoded, EffectJSON returns an error, but the effect is
+// done and does not run again.
 func EffectJSON[T any](
 	ctx context.Context, of EffectRunner, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) (T, error), opts ...EffectOption,
 ) (result T, err error) {
+	if err := roundtrip.CheckType(reflect.TypeFor[T]()); err != nil {
+		msg := fmt.Sprintf("the call was not made, because a %v cannot be stored", reflect.TypeFor[T]())
+		return result, &hawser.Error{Code: hawser.CodeInvalid, Op: "effect", Key: id, Msg: msg, Err: err}
+	}
 	var unusable error
 	data, err := of.Effect(ctx, id, policy, func(ctx context.Context, key string) ([]byte, error) {
 		value, err := run(ctx, key)
@@ -103,7 +94,7 @@ func EffectJSON[T any](
 		if reflect.TypeFor[T]().Kind() == reflect.Interface {
 			checked = &value // the record is decoded into the interface, and not into the type of its content
 		}
-		data, err := encoderOf(of).Encode("effect", id, checked)
+		data, err := payload.Encode("effect", id, checked)
 		if unusable = err; err != nil {
 			data = []byte(hawser.EffectResultNotKept)
 		}

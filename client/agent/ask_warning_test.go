@@ -5,7 +5,6 @@ package agent_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -94,28 +92,4 @@ func TestTurn_RepeatsAQuestionSilently(t *testing.T) {
 	if got != 0 {
 		t.Errorf("got %d warnings, want none", got)
 	}
-}
-
-// checkAnswerWarnings checks the result and the warnings for a program that answers with the given JSON.
-func checkAnswerWarnings[T ~string | ~[]byte](t *testing.T, answer, want string, warnings int) {
-	t.Helper()
-	got := countWarnings(t, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		value, err := client.AskJSON[T](ctx, turn, "a", json.RawMessage(answer))
-		if string(value) != want {
-			t.Errorf("%s: got %q, want %q", answer, value, want)
-		}
-		return err
-	})
-	if got != warnings {
-		t.Errorf("%s: got %d warnings, want %d", answer, got, warnings)
-	}
-}
-
-// Claim: a program's JSON object or list is returned as a string, with one warning.
-func TestAskJSON_WarnsOfStructureAsText(t *testing.T) {
-	checkAnswerWarnings[string](t, `{"error":"full"}`, `{"error":"full"}`, 1)
-	checkAnswerWarnings[string](t, `[1]`, `[1]`, 1)
-	checkAnswerWarnings[string](t, `"[1]"`, `[1]`, 0)
-	checkAnswerWarnings[string](t, `42`, `42`, 0)
-	checkAnswerWarnings[json.RawMessage](t, `[1]`, `[1]`, 0)
 }

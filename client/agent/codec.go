@@ -8,14 +8,16 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hawserdb/hawser/client/internal/roundtrip"
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/exact"
 	"github.com/hawserdb/hawser/client/internal/unknown"
 )
 
 // Codec encodes and decodes an agent's state. It must be safe for concurrent use.
 //
-// Config.Logger gets one warning for each field that a restore would not return, such as an unexported
-// field. The tag `json:"-"` marks a field that is meant to be lost. Do not keep a cache in such a field:
+// A save fails with hawser.ErrInvalid if a restore would not return some of the state's data, such as that of
+// an unexported field. With a codec other than [JSON], each save decodes its state to find out. The tag
+// `json:"-"` marks a field that is meant to be lost, with any codec. Do not keep a cache in such a field:
 // it survives a commit during a step's wait, and is then stale.
 type Codec interface {
 	Encode(state any) ([]byte, error)
@@ -26,13 +28,14 @@ type Codec interface {
 }
 
 // JSON is the default codec. When decoding, it ignores unknown fields. [Run], [RunPool] and [Serve]
-// keep those fields in the saved state; with another codec they do not.
+// keep those fields in the saved state; with another codec they do not. It decodes numbers as
+// client.DecodeJSON does.
 var JSON Codec = jsonCodec{}
 
 type jsonCodec struct{}
 
 func (jsonCodec) Encode(state any) ([]byte, error)    { return json.Marshal(state) }
-func (jsonCodec) Decode(data []byte, state any) error { return json.Unmarshal(data, state) }
+func (jsonCodec) Decode(data []byte, state any) error { return exact.Unmarshal(data, state) }
 func (jsonCodec) ContentType() string                 { return "application/json" }
 
 // Migration converts an encoded state from one schema to another. Migrate may be called more than
@@ -40,6 +43,22 @@ func (jsonCodec) ContentType() string                 { return "application/json
 type Migration struct {
 	From, To string
 	Migrate  func(data []byte) ([]byte, error)
+}
+
+// withStateDefaults completes and validates the fields that define the state. op names the caller.
+func (c *Config[S]) withStateDefaults(op string) error {
+	if c.New == nil {
+		c.New = func() *S { return new(S) }
+	}
+	if c.Codec == nil {
+		c.Codec = JSON
+	}
+	for i, m := range c.Migrations {
+		if m.Migrate == nil || m.From == m.To {
+			return hawser.Errorf(hawser.CodeInvalid, op, c.Name, "migration %d, from schema %q to %q, needs a Migrate function and two different schemas", i, m.From, m.To)
+		}
+	}
+	return nil
 }
 
 // SchemaError reports an intact version that this build leaves unchanged, because a newer build or
@@ -102,7 +121,7 @@ type decoded[S any] struct {
 
 // decode migrates, decodes and checks the content of a version. Its error is a badStateError or a
 // *SchemaError.
-func decode[S any](cfg *Config[S], losses *roundtrip.Checker, version uint64, schema string, data []byte) (d decoded[S], err error) {
+func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (d decoded[S], err error) {
 	steps, ok := migrationPath(cfg.Migrations, schema, cfg.Schema)
 	if !ok {
 		return d, &SchemaError{Agent: cfg.Name, Version: version, Schema: schema, Want: cfg.Schema}
@@ -119,7 +138,6 @@ func decode[S any](cfg *Config[S], losses *roundtrip.Checker, version uint64, sc
 	if d, err = decodeState[S](cfg.Codec, data); err != nil {
 		return d, foreign("it is intact, but this build cannot decode it", err)
 	}
-	losses.Restored(cfg.Logger, cfg.bothForms(d.state, data))
 	if cfg.Check != nil {
 		err = cfg.Check(d.state)
 	}
@@ -130,15 +148,6 @@ func decode[S any](cfg *Config[S], losses *roundtrip.Checker, version uint64, sc
 		return d, foreign("it has fields that this build does not know, and the check rejected the state", err)
 	}
 	return d, badStateError{fmt.Errorf("check: %w", err)}
-}
-
-// bothForms pairs a state with its encoding.
-func (c *Config[S]) bothForms(state *S, data []byte) roundtrip.State {
-	s := roundtrip.State{Agent: c.Name, Value: state, Data: data}
-	if c.Codec != JSON {
-		s.Decode = c.Codec.Decode
-	}
-	return s
 }
 
 func decodeState[S any](codec Codec, data []byte) (d decoded[S], err error) {

@@ -10,8 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/internal/cpugate"
 	"github.com/hawserdb/hawser/client/internal/link"
+	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/unknown"
 )
 
@@ -65,12 +67,35 @@ func (t *ownership[S]) encodeNow(state *S, fields *unknown.Fields) ([]byte, erro
 	if t.cfg.Codec != JSON { // another codec may return bytes that alias the state
 		data = slices.Clone(data)
 	}
-	t.losses.Saved(t.cfg.Logger, t.cfg.bothForms(state, data))
+	if err := t.cfg.checkLosses(state, data); err != nil {
+		return nil, err
+	}
 	data, err = fields.Add(data, state)
 	if err != nil {
 		return nil, &SchemaError{Agent: t.cfg.Name, Version: t.claim.Agent().Head(), Schema: t.cfg.Schema, Want: t.cfg.Schema, Err: err}
 	}
 	return data, nil
+}
+
+// refusedStateError reports a state that would lose data in a save. It matches hawser.ErrInvalid.
+type refusedStateError struct{ error }
+
+// Unwrap returns the cause.
+func (e refusedStateError) Unwrap() error { return e.error }
+
+// checkLosses returns a refusedStateError if decoding data would not return the data of state.
+func (c *Config[S]) checkLosses(state *S, data []byte) error {
+	var err error
+	if c.Codec == JSON {
+		err = roundtrip.CheckState(state, data)
+	} else if state != nil {
+		err = roundtrip.CheckEncoded(state, data, c.Codec.Decode)
+	}
+	if err == nil {
+		return nil
+	}
+	msg := fmt.Sprintf("cannot store the %v", reflect.TypeFor[S]())
+	return refusedStateError{&hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: c.Name, Msg: msg, Err: err}}
 }
 
 // encodeForNext is like encodeNow, and also returns the unknown fields for the next change of the state.

@@ -6,17 +6,17 @@ package agent
 import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/deflog"
 	"github.com/hawserdb/hawser/client/internal/payload"
 )
 
-// encoderCarrier makes the typed helpers of package client log to Config.Logger. The alias keeps the
-// embedded field unexported.
-type encoderCarrier = payload.Carrier
+// logCarrier makes [client.AskJSON] log to Config.Logger. The alias keeps the embedded field unexported.
+type logCarrier = deflog.Carrier
 
 // SendJSON is like [Turn.Send], and encodes value as JSON. The recipient reads it with
-// [client.DecodeJSON]. The error matches hawser.ErrInvalid if value cannot be encoded.
+// [client.DecodeJSON]. The error matches hawser.ErrInvalid if value cannot be encoded, or would lose data.
 func (t *Turn[S]) SendJSON(to string, value any, opts ...client.MessageOption) error {
-	data, err := payload.EncoderOf(t).Encode("send", to, value)
+	data, err := payload.Encode("send", to, value)
 	if err == nil {
 		t.Send(to, data, opts...)
 	}
@@ -24,9 +24,9 @@ func (t *Turn[S]) SendJSON(to string, value any, opts ...client.MessageOption) e
 }
 
 // AnswerJSON is like [Turn.Answer], and encodes value as JSON, as [client.AskJSON] expects. The error
-// matches hawser.ErrInvalid if value cannot be encoded.
+// matches hawser.ErrInvalid if value cannot be encoded, or would lose data.
 func (t *Turn[S]) AnswerJSON(question hawser.Message, value any, opts ...client.MessageOption) error {
-	data, err := payload.EncoderOf(t).Encode("answer", question.Sender(), value)
+	data, err := payload.Encode("answer", question.Sender(), value)
 	if err == nil {
 		t.Answer(question, data, opts...)
 	}

@@ -5,6 +5,7 @@ package agent_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -139,68 +140,53 @@ func TestAskJSON_UnusableAnswerOfAProgram(t *testing.T) {
 	})
 }
 
-// Claim: a program's null becomes a zero value with a warning, unless the type can represent null.
-func TestAskJSON_NullOfAProgram(t *testing.T) {
-	simtest.Run(t, func(t *testing.T) {
-		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
-		answerer, _ := config("answerer")
-		start(t, c, answerer, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			q, err := turn.Message(ctx)
-			if err != nil {
-				return err
-			}
-			return turn.AnswerJSON(q, nil)
-		})
-		var log strings.Builder
-		cfg := agent.Config[tally]{Name: "asker", Logger: slog.New(slog.NewTextHandler(&log, nil))}
-		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			if _, err := client.AskJSON[*int](ctx, turn, "answerer", "How many?"); err != nil {
-				return err
-			}
-			if _, err := client.AskJSON[int](ctx, turn, "answerer", "How many?"); err != nil {
-				return err
-			}
-			return agent.Done
-		})
-		if got := log.String(); err != nil || strings.Count(got, "zero value") != 1 || !strings.Contains(got, "type=int") {
-			t.Errorf("got %v and this log, want one warning for int:\n%s", err, got)
-		}
-	})
+// fixedAnswer answers every question as a program.
+type fixedAnswer string
+
+func (a fixedAnswer) Ask(context.Context, string, []byte, ...client.MessageOption) (hawser.Message, error) {
+	return hawser.Message{Agent: hawser.AgentID{Namespace: "default", Name: "asker"}, Number: 7, Payload: []byte(a)}, nil
 }
 
-// Claim: every typed helper names a lost field, in the log of the runner or the client that it was given.
-func TestJSON_HelpersWarn(t *testing.T) {
-	type lossy struct{ secret int }
-	simtest.Run(t, func(t *testing.T) {
-		var clientLog, runnerLog strings.Builder
-		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Logger: slog.New(slog.NewTextHandler(&clientLog, nil))})
-		if err != nil {
-			t.Fatal(err)
+// checkProgram checks which of a program's answers are usable as a T.
+func checkProgram[T any](t *testing.T, usable, unusable []string) {
+	t.Helper()
+	for _, answer := range usable {
+		if got, err := client.AskJSON[T](t.Context(), fixedAnswer(answer), "pricer", "a rope"); err != nil {
+			t.Errorf("%s as a %T: %v", answer, got, err)
 		}
-		value := lossy{1}
-		run := func(context.Context, string) (lossy, error) { return value, nil }
-		cfg := agent.Config[tally]{Name: "a", Logger: slog.New(slog.NewTextHandler(&runnerLog, nil))}
-		err = agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			turn.SendJSON("a", value)
-			turn.AnswerJSON(hawser.Message{}, value)
-			client.AskJSON[string](ctx, turn, "missing", value)
-			client.EffectJSON(ctx, turn, "1", hawser.OnUnknownRetry, run)
+	}
+	for _, answer := range unusable {
+		got, err := client.AskJSON[T](t.Context(), fixedAnswer(answer), "pricer", "a rope")
+		if !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), "message drop asker 7") {
+			t.Errorf("%s: got %#v and %v, want ErrInvalid with the remedy", answer, got, err)
+		}
+	}
+}
 
-			client.SendJSON(ctx, c, "a", value)
-			client.AskJSON[string](ctx, c, "missing", value)
-			client.EffectJSON(ctx, turn.Claim(), "2", hawser.OnUnknownRetry, run)
-			client.TransactJSON(ctx, c, client.Txn{Timeout: time.Second}, map[string]lossy{"missing": value})
-			return agent.Done
-		})
-		if err := errors.Join(err, c.Close()); err != nil {
-			t.Fatal(err)
-		}
-		for _, log := range []string{clientLog.String(), runnerLog.String()} {
-			if got := strings.Count(log, "field=value.secret"); got != 4 {
-				t.Errorf("got %d warnings, want 4:\n%s", got, log)
-			}
-		}
-	})
+// decodedQuote reads a member that has no field of its name.
+type decodedQuote struct{ Price int }
+
+func (q *decodedQuote) UnmarshalJSON(data []byte) error {
+	return json.Unmarshal(data, &struct{ Cost *int }{&q.Price})
+}
+
+// Claim: a program's error report never becomes a zero value, and a zero value that the program means is usable.
+func TestAskJSON_ErrorReport(t *testing.T) {
+	type quote struct {
+		Product string
+		Price   int
+	}
+	reports := []string{`{"error":"no such product"}`, `{"detail":{"code":404}}`, `{"price":0,"error":"x"}`, `{"product":"rope","Error":{"code":1}}`, `"failed"`}
+	zeros := []string{`{"price":0}`, `{"price":0,"note":"free"}`, `{"price":0,"error":null}`, `{"price":0,"error":""}`}
+	checkProgram[quote](t, append(zeros, `{"product":"rope","price":1,"error":"slow"}`), append(reports, `null`, `{}`))
+	checkProgram[*quote](t, append(zeros, `null`), reports)
+	checkProgram[struct{ Price *int }](t, append(zeros, `{}`), reports[:2])
+	checkProgram[struct{ Error string }](t, reports[:1], reports[1:2])
+	checkProgram[struct{ Result quote }](t, []string{`{"result":{"price":0,"note":"x"}}`}, []string{`{"result":{"error":"x"}}`})
+	checkProgram[decodedQuote](t, []string{`{"cost":0}`}, reports)
+	checkProgram[struct{}](t, []string{`null`, `{"ok":true}`}, reports[:1])
+	checkProgram[int](t, []string{`0`}, append(reports, `null`))
+	checkProgram[string](t, reports, []string{`null`})
+	checkProgram[[]int](t, []string{`null`, `[]`}, reports)
+	checkProgram[any](t, append(reports, `null`), nil)
 }

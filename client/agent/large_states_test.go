@@ -216,35 +216,3 @@ func TestRun_OwnedEventHoldsNoPlace(t *testing.T) {
 		}
 	})
 }
-
-// countingCodec counts the states that it decodes.
-type countingCodec struct {
-	agent.Codec
-
-	decoded *atomic.Int64
-}
-
-func (c countingCodec) Decode(data []byte, state any) error {
-	c.decoded.Add(1)
-	return c.Codec.Decode(data, state)
-}
-
-// Claim: a fleet under Run decodes every small state to check its first save, and a sample of the large ones.
-func TestRun_SamplesTheChecksOfLargeStates(t *testing.T) {
-	const agents = 70
-	for size, want := range map[int]int64{100: agents, 40 << 10: 33} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			simtest.Run(t, func(t *testing.T) {
-				f := newChats(t, agents, size)
-				var decoded atomic.Int64
-				f.cfg.Codec = countingCodec{agent.JSON, &decoded}
-				f.run(dial(t, f.cluster))
-				close(f.modelReturns)
-				f.awaitSteps(1)
-				if checks := decoded.Load() - agents; checks != want {
-					t.Errorf("%d saves were checked, want %d", checks, want)
-				}
-			})
-		})
-	}
-}

@@ -114,6 +114,9 @@ func (t *ownership[S]) stage(ctx context.Context, req client.TxnRequest) (none s
 		return none, err
 	}
 	changes, err := t.change(ctx, saved, req, t.stepWaiting && unsaved == nil)
+	if refusal, ok := errors.AsType[refusedStateError](err); ok {
+		return none, t.withdraw(ctx, req.ID, client.VoteNo(config.RedactError(refusal.Error())))
+	}
 	if err != nil {
 		return none, err
 	}
@@ -191,7 +194,7 @@ func (t *ownership[S]) savedState(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer t.awaitCPU(len(cp.State)).Leave()
-	d, err := decode(t.cfg, t.losses, head, cp.Version.Schema, cp.State)
+	d, err := decode(t.cfg, head, cp.Version.Schema, cp.State)
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/async"
@@ -116,7 +115,6 @@ type poolRunner[S any] struct {
 	Pool[S]
 
 	client *client.Client
-	losses roundtrip.Checker
 	// restoring is the pool's semaphore for the reads between a grant and the first step.
 	restoring chan struct{}
 	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
@@ -338,7 +336,7 @@ func (f *poolRunner[S]) runOne(ctx context.Context, name string, m *pooledAgent,
 		return fmt.Errorf("agent %q: Pool.New returned a nil step", name)
 	}
 	r := &runner[S]{
-		cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: m.claim, pooled: m,
+		cfg: &cfg, client: f.client, step: step, claim: m.claim, pooled: m,
 		isRestart: isRestart, isLater: f.isLater, restoring: permit{semaphore: f.restoring},
 	}
 	defer r.restoring.End()

@@ -46,7 +46,7 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		r.emit(Event{Kind: Finished, Version: head.Version.Number})
 		return restored[S]{finished: true}, nil
 	}
-	if err == nil && r.startsAnew(head.Version) {
+	if err == nil && r.cfg.startsAnew(head.Version, r.served != nil) {
 		r.endRestore(head.Version.Number)
 		return restored[S]{state: r.cfg.New(), version: head.Version.Number, effects: head.Effects, isNew: true}, nil
 	}
@@ -93,21 +93,21 @@ func (r *runner[S]) decode(ctx context.Context, cp client.Checkpoint) (decoded[S
 		return decoded[S]{}, context.Cause(ctx)
 	}
 	defer r.tracker.callbacks.Begin(fmt.Sprintf("the migration or check of version %d", cp.Version.Number))()
-	return decode(r.cfg, r.losses, cp.Version.Number, cp.Version.Schema, cp.State)
+	return decode(r.cfg, cp.Version.Number, cp.Version.Schema, cp.State)
 }
 
 // startsAnew reports whether an agent gets its state from Config.New although it has a version. An
 // empty save after other versions may have destroyed a state. Only Serve accepts it, because a program
 // can use such a save to set a wake time.
-func (r *runner[S]) startsAnew(head hawser.Version) bool {
+func (c *Config[S]) startsAnew(head hawser.Version, isServed bool) bool {
 	isLaterSave := head.Parent != 0 && head.Origin.IsZero()
-	return r.isPlaceholder(head) && (!isLaterSave || r.served != nil)
+	return c.isPlaceholder(head) && (!isLaterSave || isServed)
 }
 
 // isPlaceholder reports whether v holds no state, like the first version of an agent that a message
 // has created.
-func (r *runner[S]) isPlaceholder(v hawser.Version) bool {
-	mayBeEncoded := v.Epoch != 0 && r.cfg.Codec.ContentType() == "" && r.cfg.Schema == "" // a codec may encode a state as no bytes
+func (c *Config[S]) isPlaceholder(v hawser.Version) bool {
+	mayBeEncoded := v.Epoch != 0 && c.Codec.ContentType() == "" && c.Schema == "" // a codec may encode a state as no bytes
 	return v.Size == 0 && v.ContentType == "" && v.Schema == "" && !mayBeEncoded
 }
 
@@ -122,34 +122,49 @@ func isDamaged(err error) bool {
 // walkBack searches the agent's history for the newest valid version, and rolls the agent back to
 // that version.
 func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error) (restored[S], error) {
-	a := claim.Agent()
-	var newest uint64
+	decode := func(cp client.Checkpoint) error {
+		_, err := r.decode(ctx, cp)
+		return err
+	}
+	report := func(version uint64, err error) { r.reportBad(ctx, version, err) }
+	good, newest, err := r.cfg.findValid(ctx, claim.Agent(), bad, decode, report)
+	if err != nil {
+		return restored[S]{}, err
+	}
+	return r.rollBack(ctx, claim, good, newest)
+}
+
+// findValid returns the number of the newest version that decode accepts, and that of the newest version, which
+// has failed with the error bad. It calls report for each version that it rejects.
+func (c *Config[S]) findValid(
+	ctx context.Context, a *client.Agent, bad error, decode func(client.Checkpoint) error, report func(version uint64, err error),
+) (good, newest uint64, err error) {
 	for v, err := range a.Versions(ctx) {
 		if err != nil {
-			return restored[S]{}, err
+			return 0, 0, err
 		}
 		if newest == 0 {
 			newest = v.Number
-			r.reportBad(ctx, v.Number, bad)
+			report(v.Number, bad)
 			continue
 		}
-		if r.isPlaceholder(v) {
+		if c.isPlaceholder(v) {
 			continue
 		}
 		cp, err := a.Restore(ctx, client.AtVersion(v.Number))
 		if err == nil {
-			_, err = r.decode(ctx, cp)
+			err = decode(cp)
 		}
 		if err == nil {
-			return r.rollBack(ctx, claim, v.Number, newest)
+			return v.Number, newest, nil
 		}
 		if !isDamaged(err) && !errors.Is(err, hawser.ErrVersionGone) {
-			return restored[S]{}, err
+			return 0, 0, err
 		}
-		r.reportBad(ctx, v.Number, err)
+		report(v.Number, err)
 	}
-	return restored[S]{}, &hawser.Error{
-		Code: hawser.CodeCorrupt, Op: "restore", Key: r.cfg.Name,
+	return 0, 0, &hawser.Error{
+		Code: hawser.CodeCorrupt, Op: "restore", Key: c.Name,
 		Msg: "none of the agent's versions is valid; nothing was written", Err: bad,
 	}
 }

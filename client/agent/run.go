@@ -20,7 +20,6 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/deflog"
 	"github.com/hawserdb/hawser/client/internal/link"
-	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
@@ -163,12 +162,6 @@ const (
 )
 
 func (c *Config[S]) withDefaults() error {
-	if c.New == nil {
-		c.New = func() *S { return new(S) }
-	}
-	if c.Codec == nil {
-		c.Codec = JSON
-	}
 	if c.Logger == nil {
 		c.Logger = deflog.New("")
 	}
@@ -187,12 +180,7 @@ func (c *Config[S]) withDefaults() error {
 		return hawser.Errorf(hawser.CodeInvalid, "run", c.Name,
 			"Every (%d), Interval (%v) and Grace (%v) must not be negative", c.Every, c.Interval, c.Grace)
 	}
-	for i, m := range c.Migrations {
-		if m.Migrate == nil || m.From == m.To {
-			return hawser.Errorf(hawser.CodeInvalid, "run", c.Name, "migration %d, from schema %q to %q, needs a Migrate function and two different schemas", i, m.From, m.To)
-		}
-	}
-	return nil
+	return c.withStateDefaults("run")
 }
 
 // Run runs an agent. It waits until this process owns the agent, restores the state, and calls step
@@ -215,7 +203,7 @@ func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[
 	limits, leave := startLimitsOf(c)
 	defer leave()
 	return run(ctx, &runner[S]{
-		cfg: &cfg, client: c, step: step, losses: &roundtrip.Checker{Sampler: &limits.sampler},
+		cfg: &cfg, client: c, step: step,
 		claiming: permit{semaphore: limits.claiming}, restoring: permit{semaphore: limits.restoring}, lookups: &limits.lookups,
 	})
 }
@@ -279,8 +267,6 @@ type runner[S any] struct {
 	cfg    *Config[S]
 	client *client.Client
 	step   Step[S]
-	// losses is shared by all agents of a pool or a service.
-	losses *roundtrip.Checker
 	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
 	// isRestart is set once the agent has been started under the supplied claim.

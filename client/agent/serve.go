@@ -14,7 +14,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
 )
@@ -95,7 +94,6 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 	defer stop()
 	slots := newSlots(s.Concurrency)
 	recipients := newRecipients(c.Namespace(), s.Prefix, s.Config.Logger)
-	var losses roundtrip.Checker
 	for {
 		free := slots.awaitFree(ctx)
 		if free == 0 {
@@ -110,7 +108,7 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 			release := slots.take(a)
 			agents.Go(func() {
 				defer release()
-				s.activate(ctx, c, a, step, &losses)
+				s.activate(ctx, c, a, step)
 			})
 		}
 	}
@@ -156,7 +154,7 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, topic string, 
 }
 
 // activate runs the steps or the votes of a due agent, and releases the agent.
-func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S], losses *roundtrip.Checker) {
+func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S]) {
 	due, cfg := a.DueClaim, s.Config
 	if due.Topic == hawser.TopicVotes && !a.isForVotes() { // the agent's own label names that topic
 		releaseFor(ctx, due.Claim, maxRetry)
@@ -171,7 +169,7 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activati
 	// goroutine that detects the hang, or this goroutine when the run returns.
 	var once sync.Once
 	a.end = func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
-	a.end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step), losses: losses, claim: due.Claim, served: a}))
+	a.end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step), claim: due.Claim, served: a}))
 }
 
 // end releases an agent whose steps ended with err. It first postpones an agent that would otherwise be

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/roundtrip"
 )
 
 // maxStarting limits the agents of one client or pool that start at once. Without a limit, thousands of
@@ -23,7 +22,6 @@ type startLimits struct {
 	// restoring is the semaphore for the reads between a grant and the first step.
 	restoring chan struct{}
 	lookups   lookupBudget
-	sampler   roundtrip.Sampler
 	// users counts the calls of Run. It is guarded by allStartLimits.mu.
 	users int
 }

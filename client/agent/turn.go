@@ -12,8 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/deflog"
 	"github.com/hawserdb/hawser/client/internal/link"
-	"github.com/hawserdb/hawser/client/internal/payload"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
@@ -33,7 +33,7 @@ type Turn[S any] struct {
 	// State is the agent's state, which the step may modify.
 	State *S
 
-	encoderCarrier
+	logCarrier
 	ownership *ownership[S]
 	// opts holds additional options for the next save.
 	opts []client.SaveOption
@@ -68,7 +68,7 @@ type Turn[S any] struct {
 // newTurn returns the turn of the next step, or of the repeat after a conflict. The caller holds the state lock.
 func (t *ownership[S]) newTurn() *Turn[S] {
 	turn := &Turn[S]{State: t.state, ownership: t, record: &attemptRecord{}}
-	turn.encoderCarrier = payload.Carry(payload.Encoder{Logger: t.cfg.Logger, Losses: t.losses})
+	turn.logCarrier = deflog.Carry(t.cfg.Logger)
 	if t.repeat != nil {
 		turn.repeats = t.repeat.conflict
 		turn.record = t.repeat.record

@@ -5,16 +5,13 @@ package payload
 
 import (
 	"encoding/json"
-	"log/slog"
-	"maps"
+	"errors"
 	"math/big"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/client/internal/roundtrip"
+	"github.com/hawserdb/hawser"
 )
 
 // reply and union have decoders but no encoders, like the types of the model SDKs. Package sdktest tests
@@ -43,14 +40,6 @@ func (u *union) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// upper changes when it is decoded.
-type upper string
-
-func (u *upper) UnmarshalText(text []byte) error {
-	*u = upper(strings.ToUpper(string(text)))
-	return nil
-}
-
 const original = `{"arguments": "17", "note": "<a>"}`
 
 func replyOf(text string, edits ...func(*reply)) (r reply) {
@@ -61,22 +50,10 @@ func replyOf(text string, edits ...func(*reply)) (r reply) {
 	return r
 }
 
-// newEncoder returns an Encoder, and a function that lists the fields of which it has warned.
-func newEncoder() (Encoder, func() string) {
-	var log strings.Builder
-	return Encoder{slog.New(slog.NewTextHandler(&log, nil)), new(roundtrip.Checker)}, func() string {
-		var fields []string
-		for _, match := range regexp.MustCompile(` field=(\S+)`).FindAllStringSubmatch(log.String(), -1) {
-			fields = append(fields, match[1])
-		}
-		return strings.Join(fields, " ")
-	}
-}
-
 func editNote(r *reply) { r.Note = "b" }
 
 // Claim: a response keeps its JSON wherever it is, an edit is kept, and other values keep the output of
-// encoding/json. None of them causes a warning.
+// encoding/json.
 func TestEncode_KeepsValues(t *testing.T) {
 	type inner struct {
 		Reply *reply `json:"r"`
@@ -102,101 +79,42 @@ func TestEncode_KeepsValues(t *testing.T) {
 		{json.RawMessage(`{"b": 1.0, "a": []}`), `{"b":1.0,"a":[]}`},
 		{time.Unix(0, 0).UTC(), `"1970-01-01T00:00:00Z"`},
 	} {
-		encoder, warned := newEncoder()
-		got, err := encoder.Encode("effect", "id", c.value)
+		got, err := Encode("effect", "id", c.value)
 		if err != nil || string(got) != c.want {
 			t.Errorf("%#v: got %s and %v, want %s", c.value, got, err, c.want)
-		}
-		if warned() != "" {
-			t.Errorf("%#v: got warnings of %q, want none", c.value, warned())
 		}
 	}
 }
 
-// Claim: each field that decoding changes is named once.
-func TestEncode_Warns(t *testing.T) {
+func checkRefusal(t *testing.T, err error, field string) {
+	t.Helper()
+	if !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), field+" would be lost") {
+		t.Errorf("got %v, want ErrInvalid for %s", err, field)
+	}
+}
+
+// Claim: a value that would lose data is refused, also in or beside a response.
+func TestEncode_Refuses(t *testing.T) {
 	type priced struct {
 		reply
 		Cost int
 	}
-	for _, c := range []struct {
-		value any
-		want  string
-	}{
-		{struct{ Name, count string }{"a", "1"}, "value.count"},
-		{map[string]any{"id": 1<<53 + 1}, "value.id"},
-		{map[string]any{"text": "\xff"}, "value.text"},
-		{struct{ Names []upper }{[]upper{"a"}}, "value.Names"},
-		{replyOf(original, func(r *reply) { r.Arguments.OfString = "18" }), "value.Arguments.OfString"},
-		{replyOf(`{"extra":1}`, editNote), "value.extra"},
-		{priced{replyOf(original), 3}, "value.Cost"},
-		{struct{ *reply }{}, "value"},
+	for field, value := range map[string]any{
+		"value.count":              struct{ Name, count string }{"a", "1"},
+		"value.Arguments.OfString": replyOf(original, func(r *reply) { r.Arguments.OfString = "18" }),
+		"value.extra":              replyOf(`{"extra":1}`, editNote),
+		"value.a.extra":            map[string]any{"a": replyOf(`{"extra":1}`, editNote)},
+		"value.Cost":               priced{replyOf(original), 3},
 	} {
-		encoder, warned := newEncoder()
-		for range 2 {
-			if _, err := encoder.Encode("effect", "id", c.value); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if warned() != c.want {
-			t.Errorf("%#v: got warnings of %q, want %q", c.value, warned(), c.want)
-		}
+		_, err := Encode("effect", "id", value)
+		checkRefusal(t, err, field)
 	}
 }
 
-// numberSet is encoded as a list in random order.
-type numberSet map[int]bool
-
-func (s numberSet) MarshalJSON() ([]byte, error) { return json.Marshal(slices.Collect(maps.Keys(s))) }
-
-func (s *numberSet) UnmarshalJSON(data []byte) error {
-	var numbers []int
-	err := json.Unmarshal(data, &numbers)
-	*s = numberSet{}
-	for _, n := range numbers {
-		(*s)[n] = true
-	}
-	return err
-}
-
-// Claim: the order in which a set encodes its items causes no warning.
-func TestEncode_Set(t *testing.T) {
-	type wrapped struct{ numberSet }
-	encoder, warned := newEncoder()
-	numbers := numberSet{}
-	for n := range 30 {
-		numbers[n] = true
-		encoder.Encode("send", "a", numbers)
-		encoder.Encode("send", "a", wrapped{numbers})
-	}
-	if warned() != "" {
-		t.Errorf("got warnings of %q, want none", warned())
-	}
-}
-
-// Claim: every payload is compared, unlike every state.
-func TestEncode_ChecksEveryValue(t *testing.T) {
-	encoder, warned := newEncoder()
-	for _, value := range []upper{"A", "B", "c"} {
-		encoder.Encode("send", "a", value)
-	}
-	if warned() != "value" {
-		t.Errorf("got warnings of %q, want one for the third value", warned())
-	}
-}
-
-// Claim: a response in a question, a transaction or a state keeps the output of encoding/json, and causes
-// a warning.
-func TestEncodeStable_OnlyWarns(t *testing.T) {
-	encoder, warned := newEncoder()
-	value := struct{ R reply }{replyOf(original)}
-	got, err := encoder.EncodeStable("ask", "a", value)
-	if want := `{"R":{"note":"<a>","arguments":{"OfString":"17"}}}`; err != nil || string(got) != want {
-		t.Errorf("got %s and %v, want %s", got, err, want)
-	}
-	encoder.EncodeStable("ask", "a", map[string]any{"r": value.R})
-	encoder.Losses.Saved(encoder.Logger, roundtrip.State{Value: value, Data: got})
-	if want := "value.R value.R.Arguments.OfString value.r value.r.Arguments.OfString state.R.Arguments.OfString"; warned() != want {
-		t.Errorf("got warnings of %q, want %q", warned(), want)
-	}
+// Claim: a question or a transaction refuses a response that the output of encoding/json does not restore.
+func TestEncodeStable_Response(t *testing.T) {
+	_, err := EncodeStable("ask", "a", struct{ R reply }{replyOf(original)})
+	checkRefusal(t, err, "value.R.Arguments.OfString")
+	_, err = EncodeStable("ask", "a", map[string]any{"r": replyOf(`{"extra":1}`)})
+	checkRefusal(t, err, "value.r.extra")
 }

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+
+	"github.com/hawserdb/hawser/client/internal/exact"
 )
 
 // response is a value that keeps the JSON from which it was decoded. The response types of the OpenAI
@@ -17,7 +19,7 @@ import (
 type response interface{ RawJSON() string }
 
 func isResponse(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct && reflect.PointerTo(t).Implements(reflect.TypeFor[response]())
+	return t.Kind() == reflect.Struct && reflect.PointerTo(t).Implements(reflect.TypeFor[response]()) && !hasEncoder(t)
 }
 
 // originalJSON returns the JSON from which the response v was decoded. It is empty if v has none.
@@ -43,11 +45,11 @@ func pointerTo(v reflect.Value) any {
 // decodesTo reports whether data decodes to a value with the same encoding as v. That is false for the
 // original JSON of a response that the program has edited.
 func decodesTo(data []byte, v reflect.Value) bool {
-	decoded := reflect.New(v.Type()).Interface()
-	if (State{Data: data}).decodeInto(decoded) != nil {
+	decoded, err := decodeAs(v.Type(), data, exact.Unmarshal)
+	if err != nil {
 		return false
 	}
-	got, err := encode(decoded)
+	got, err := encode(pointerTo(decoded))
 	if err != nil {
 		return false
 	}
@@ -175,11 +177,11 @@ func entryOf(m reflect.Value, name string) reflect.Value {
 		return m.MapIndex(reflect.ValueOf(name).Convert(keyType))
 	}
 	object, _ := encode(map[string]struct{}{name: {}}) // every string has an encoding
-	keys := reflect.New(reflect.MapOf(keyType, opaque))
-	if (State{Data: object}).decodeInto(keys.Interface()) != nil {
+	keys, err := decodeAs(reflect.MapOf(keyType, reflect.TypeFor[struct{}]()), object, json.Unmarshal)
+	if err != nil {
 		return reflect.Value{}
 	}
-	return m.MapIndex(keys.Elem().MapKeys()[0])
+	return m.MapIndex(keys.MapKeys()[0])
 }
 
 // join builds a JSON list or object. Package json would remove the white space from the parts.
@@ -187,30 +189,20 @@ func join(opening string, parts [][]byte, closing string) []byte {
 	return slices.Concat([]byte(opening), bytes.Join(parts, []byte(",")), []byte(closing))
 }
 
-func isSameJSON(a, b []byte) bool {
-	isSame := true
-	w := walker{onLoss: func(path, string) { isSame = false }}
-	w.diff(opaque, parse(a), parse(b))
-	return isSame
-}
-
-// compareOriginals reports a response whose original JSON is lost, because the SDKs' methods read that
-// JSON. Of an edited response, it reports the members that have no field. It returns false if it has
-// reported the whole response.
-func (w *walker) compareOriginals(saved, restored reflect.Value) bool {
-	before, after := originalJSON(saved), originalJSON(restored)
-	if bytes.Equal(before, after) || isSameJSON(before, after) {
-		return true
+// compareOriginals returns a member of a response's original JSON that has no field, and that restored lacks.
+// The SDKs' methods read that JSON.
+func compareOriginals(saved, restored reflect.Value) *loss {
+	original, kept := originalJSON(saved), originalJSON(restored)
+	if bytes.Equal(original, kept) {
+		return nil
 	}
-	if decodesTo(before, saved) {
-		w.report(rewritten)
-		return false
-	}
-	members, _ := parse(before).(map[string]any)
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if shapeOf(saved.Type()).members[name] == nil && !isBlank(members[name]) {
-			w.below(segment{name, true}, func() { w.report(edited) })
+	before, _ := parse(original).(map[string]any)
+	after, _ := parse(kept).(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		hasField := shapeOf(saved.Type()).members[name] != nil
+		if !hasField && after[name] == nil && !isBlank(reflect.ValueOf(before[name])) {
+			return lose(unkept).in(name)
 		}
 	}
-	return true
+	return nil
 }

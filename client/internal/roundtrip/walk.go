@@ -4,178 +4,186 @@
 package roundtrip
 
 import (
-	"encoding/json"
+	"fmt"
 	"reflect"
-	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/hawserdb/hawser/client/internal/exact"
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
-// segment is the name of a field, or a key of a map.
-type segment struct {
-	name  string
-	isKey bool
-}
-
-// path leads from a state to one of its parts. It omits the indexes of lists.
-type path []segment
-
-// from returns the path as text that begins with root.
-func (p path) from(root string) string {
-	names := []string{root}
-	for _, s := range p {
-		names = append(names, s.name)
-	}
-	return strings.Join(names, ".")
-}
-
-// fields is like from without the keys, so that all entries of a map share one warning.
-func (p path) fields() string {
-	return slices.DeleteFunc(slices.Clone(p), func(s segment) bool { return s.isKey }).from("")
-}
-
-// walker visits the parts of one state.
+// walker visits the parts of a value that encoding/json has encoded, so it meets no cycle.
 type walker struct {
-	isJSON bool
-	// isPayload selects the stricter checks, which cost too much for each save of a large state.
-	isPayload bool
-	onLoss    func(at path, reason string)
-	at        path
-	// compared holds the pointers that compare has followed.
-	compared map[uintptr]bool
-	// reported holds the paths at or inside which a check other than diff has found a loss. They have no keys.
-	reported map[string]bool
+	isPayload, keepsResponses bool
+	// isUntyped is set within an interface. Its content is decoded as maps and lists, without any decoder.
+	isUntyped bool
 }
 
-func (w *walker) report(reason string) {
-	if w.reported == nil {
-		w.reported = map[string]bool{}
+// walk returns the first loss in v, or nil. data is the JSON of v, or nil if that is not at hand.
+func (w walker) walk(v reflect.Value, data []byte) *loss {
+	if !v.IsValid() {
+		return nil
 	}
-	if reason != changed {
-		for end := range len(w.at) + 1 {
-			w.reported[w.at[:end].fields()] = true
+	s := shapeOf(v.Type())
+	switch {
+	case s.isSafe:
+		return nil
+	case !s.isCustom:
+		return w.walkParts(v, s, data)
+	case !w.isUntyped:
+		return w.decodeAndCompare(v, s, data)
+	case callsEncoder(v):
+		return checkEncoder(v)
+	case s.isResponse && w.isPayload:
+		w.isUntyped = false // the recipient decodes a response with its type
+		return w.decodeAndCompare(v, s, data)
+	}
+	return w.walkParts(v, s, data)
+}
+
+// callsEncoder reports whether encoding/json encodes v with a method.
+func callsEncoder(v reflect.Value) bool {
+	return shapeOf(v.Type()).hasEncoder && (v.CanAddr() || jsontype.HasEncoder(v.Type()))
+}
+
+// walkParts checks a value that encoding/json encodes without a method.
+func (w walker) walkParts(v reflect.Value, s *shape, data []byte) *loss {
+	switch kind := v.Kind(); {
+	case kind == reflect.Pointer:
+		return w.walk(v.Elem(), data)
+	case kind == reflect.Interface:
+		return w.walkInterface(v)
+	case kind == reflect.Struct:
+		return w.walkFields(v, s)
+	case v.Type() == reflect.TypeFor[map[string]any]():
+		return w.walkAny(v.Interface())
+	case kind == reflect.Map:
+		for entries := v.MapRange(); entries.Next(); {
+			if l := w.walk(entries.Value(), nil); l != nil {
+				return l.in(nameOf(entries.Key()))
+			}
+		}
+	case kind == reflect.Slice || kind == reflect.Array:
+		for i := range v.Len() {
+			if l := w.walk(v.Index(i), nil); l != nil {
+				return l
+			}
 		}
 	}
-	w.onLoss(w.at, reason)
+	return nil
 }
 
-// hasReportedInside reports whether another check has found a loss in the current field.
-func (w *walker) hasReportedInside() bool { return w.reported[w.at.fields()] }
-
-// below calls visit for a part of the current value.
-func (w *walker) below(s segment, visit func()) {
-	if len(w.at) < maxDepth {
-		w.at = append(w.at, s)
-		visit()
-		w.at = w.at[:len(w.at)-1]
+func (w walker) walkInterface(v reflect.Value) *loss {
+	if v.NumMethod() == 0 || w.isUntyped {
+		return w.walkAny(v.Interface())
 	}
-}
-
-func keyOf(key reflect.Value) segment {
-	if key.Kind() == reflect.String {
-		return segment{key.String(), true}
+	if v.IsNil() || string(encodeInPlace(v)) == "null" {
+		return nil
 	}
-	return segment{"*", true}
+	return lose(abstract)
 }
 
-// inspect checks the type of v, and then its contents. isUntyped is set within an interface.
-func (w *walker) inspect(v reflect.Value, isUntyped bool) {
-	for _, field := range shapeOf(v.Type()).lost {
-		w.onLoss(slices.Concat(w.at, field), unexported)
-	}
-	w.walk(v, isUntyped)
-}
-
-// inspectAny checks the content of an interface. It avoids reflection for decoded JSON.
-func (w *walker) inspectAny(value any) {
+// walkAny checks the content of an interface. It avoids reflection for decoded JSON.
+func (w walker) walkAny(value any) *loss {
 	switch value := value.(type) {
-	case nil, string, bool, float64, []byte, []string, []float32, []float64:
+	case nil, string, bool, int, float64:
 	case []any:
 		for _, item := range value {
-			w.inspectAny(item)
+			if l := w.walkAny(item); l != nil {
+				return l
+			}
 		}
 	case map[string]any:
 		for key, item := range value {
-			w.below(segment{key, true}, func() { w.inspectAny(item) })
+			if l := w.walkAny(item); l != nil {
+				return l.in(key)
+			}
 		}
 	default:
-		w.inspect(reflect.ValueOf(value), true)
+		w.isUntyped = true
+		return w.walk(reflect.ValueOf(value), nil)
 	}
+	return nil
 }
 
-// walk checks the interfaces in v.
-func (w *walker) walk(v reflect.Value, isUntyped bool) {
-	s := shapeOf(v.Type())
-	switch kind := v.Kind(); {
-	case !isUntyped && !s.hasInterface:
-	case kind == reflect.Interface || v.Type() == reflect.TypeFor[map[string]any]():
-		w.inspectAny(v.Interface())
-	case s.encodesItself || v.Type() == reflect.TypeFor[json.Number]() || isLarge(v):
-		w.checkIntegers(v)
-	case kind == reflect.Pointer && !v.IsNil():
-		w.walk(v.Elem(), isUntyped)
-	case kind == reflect.Slice || kind == reflect.Array:
-		for i := range v.Len() {
-			w.walk(v.Index(i), isUntyped)
+func (w walker) walkFields(v reflect.Value, s *shape) *loss {
+	for i := range s.risky {
+		f := &s.risky[i]
+		value, err := v.FieldByIndexErr(f.Index)
+		if err != nil {
+			continue // the field is behind a nil pointer
 		}
-	case kind == reflect.Map:
-		for entries := v.MapRange(); entries.Next(); {
-			w.below(keyOf(entries.Key()), func() { w.walk(entries.Value(), isUntyped) })
+		var l *loss
+		switch {
+		case f.reason == unsettable && w.isUntyped:
+			l = w.walk(value, nil)
+		case f.reason == unexported && s.hasEncoder && hasData(value):
+			l = lose(noMethod)
+		case f.reason != "" && hasData(value):
+			l = lose(f.reason)
+		case f.reason == "" && !f.isOmitted(value):
+			l = w.walk(value, nil)
 		}
-	case kind == reflect.Struct:
-		for _, f := range s.fields {
-			isNumber := isUntyped && !strings.Contains(f.Tag.Get("json"), ",string")
-			w.below(segment{name: f.Name}, func() { w.walk(v.FieldByIndex(f.Index), isNumber) })
-		}
-	}
-}
-
-// checkIntegers reports v if its JSON contains an integer that a float64 changes.
-func (w *walker) checkIntegers(v reflect.Value) {
-	if v.CanAddr() {
-		v = v.Addr()
-	}
-	if !v.CanInterface() {
-		return
-	}
-	if data, err := json.Marshal(v.Interface()); err == nil && hasInexactInteger(data) {
-		w.report(rounded)
-	}
-}
-
-// maxExact is the limit up to which a float64 holds every integer. It has maxExactDigits digits.
-const maxExact, maxExactDigits = 1 << 53, 16
-
-func isLarge(v reflect.Value) bool {
-	return v.CanInt() && (v.Int() > maxExact || v.Int() < -maxExact) || v.CanUint() && v.Uint() > maxExact
-}
-
-// hasInexactInteger reports whether a JSON text contains an integer that changes when it is decoded as a
-// float64 and encoded again.
-func hasInexactInteger(data []byte) bool {
-	for i, inString := 0, false; i < len(data); i++ {
-		switch c := data[i]; {
-		case c == '\\':
-			i++
-		case c == '"':
-			inString = !inString
-		case !inString && '0' <= c && c <= '9':
-			start := i
-			for i+1 < len(data) && strings.IndexByte("0123456789.eE+-", data[i+1]) >= 0 {
-				i++
-			}
-			if number := data[start : i+1]; len(number) >= maxExactDigits && isInexact(string(number)) {
-				return true
-			}
+		if l != nil {
+			return l.in(f.Name)
 		}
 	}
-	return false
+	return nil
 }
 
-func isInexact(number string) bool {
-	if strings.ContainsAny(number, ".eE") {
-		return false
+func nameOf(key reflect.Value) string {
+	if key.Kind() == reflect.String {
+		return key.String()
 	}
-	f, err := strconv.ParseFloat(number, 64)
-	return err != nil || strconv.FormatFloat(f, 'f', -1, 64) != number || strconv.FormatFloat(f, 'f', 0, 64) != number
+	if key.CanInt() {
+		return fmt.Sprint(key.Int())
+	}
+	return "*"
+}
+
+// decodeAndCompare checks a value whose type has its own JSON methods.
+func (w walker) decodeAndCompare(v reflect.Value, s *shape, data []byte) *loss {
+	if s.isResponse && w.keepsResponses && v.IsZero() && data == nil {
+		return nil // KeepResponses omits it
+	}
+	if data == nil {
+		data = encodeInPlace(v)
+		if data == nil {
+			return nil // the value has no JSON of its own, so its parent has omitted it
+		}
+		if w.keepsResponses {
+			data = keep(v, data)
+		}
+	}
+	if s.hasEncoder && !callsEncoder(v) {
+		if l := w.walkParts(v, s, nil); l != nil {
+			return l
+		}
+	}
+	restored, err := decodeAs(v.Type(), data, exact.Unmarshal)
+	if err != nil && string(data) != "null" { // a pointer decodes null without a method
+		return undecodable(err)
+	}
+	if !s.hasLock && v.Comparable() && v.Equal(restored) {
+		return nil
+	}
+	if callsEncoder(v) {
+		return comparer{}.compareEncoded(v, restored, data)
+	}
+	return comparer{isPayload: w.isPayload}.compare(v, restored)
+}
+
+// checkEncoder checks the content of an interface for data that its own encoder omits or masks.
+func checkEncoder(v reflect.Value) *loss {
+	if v.Kind() == reflect.String && !shapeOf(v.Type()).hasDecoder {
+		text, isText := parse(encodeInPlace(v)).(string)
+		return lossIf(isText && hasData(v) && comparer{isStrict: true}.losesText(v.String(), text))
+	}
+	if v.Kind() != reflect.Struct || shapeOf(v.Type()).hasLock {
+		return nil
+	}
+	restored, err := decodeAs(v.Type(), encodeInPlace(v), exact.Unmarshal)
+	if err != nil {
+		return nil // the interface gets the JSON without this decoder
+	}
+	return comparer{}.compareUnencoded(v, restored)
 }

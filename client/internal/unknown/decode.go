@@ -10,13 +10,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/client/internal/exact"
 	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
-// Decode decodes data like json.Unmarshal into a new S, and returns the fields that S lacks, or nil.
+// Decode decodes data like [exact.Unmarshal] into a new S, and returns the fields that S lacks, or nil.
 // If there are none, and no type in S decodes itself, Decode reads data only once.
 func Decode[S any](data []byte) (*S, *Fields, error) {
-	if !decodesItself(reflect.TypeFor[S]()) {
+	if t := reflect.TypeFor[S](); !decodesItself(t) && !exact.WouldRound(data, t) {
 		state, strict := new(S), json.NewDecoder(bytes.NewReader(data))
 		strict.DisallowUnknownFields()
 		if strict.Decode(state) == nil && len(bytes.Trim(data[strict.InputOffset():], " \t\r\n")) == 0 {
@@ -24,7 +25,7 @@ func Decode[S any](data []byte) (*S, *Fields, error) {
 		}
 	}
 	state := new(S)
-	if err := json.Unmarshal(data, state); err != nil {
+	if err := exact.Unmarshal(data, state); err != nil {
 		return nil, nil, err
 	}
 	fields, err := Find(data, state)

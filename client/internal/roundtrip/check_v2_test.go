@@ -8,7 +8,6 @@ package roundtrip
 import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
-	"log/slog"
 	"testing"
 )
 
@@ -18,10 +17,9 @@ func (s *streamed) MarshalJSONTo(e *jsontext.Encoder) error { return json.Marsha
 
 func (s *streamed) UnmarshalJSONFrom(d *jsontext.Decoder) error { return json.UnmarshalDecode(d, &s.n) }
 
-// Claim: an unexported field that the methods of Go 1.27 store causes no warning.
+// Claim: an unexported field that the methods of Go 1.27 store is no loss.
 func TestChecker_MarshalJSONTo(t *testing.T) {
-	got := warned(func(c *Checker, log *slog.Logger) { c.Saved(log, State{Value: &streamed{1}, Data: []byte("1")}) })
-	if got != "" {
-		t.Errorf("got warnings of %q, want none", got)
+	if err := CheckState(&streamed{1}, []byte("1")); err != nil {
+		t.Error(err)
 	}
 }
