@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from model.invariants import Invariant, Violation
-from model.payments.audit import State
+from model.payments.audit import State, require
 from model.payments.crew import Crew, Report
 from model.stage import Stage
 
@@ -29,6 +29,7 @@ class Order:
     to: str
     amount: int
     stops: list[dict[str, str]]
+    bookings: int = 0
 
 
 class Director:
@@ -41,6 +42,7 @@ class Director:
         self._numbers = itertools.count(1)
         self._cuts: list[str] = []
         self._mark = 0  # which each member saves to show that it runs
+        self._is_disturbed = False  # whether a stop has happened since the crew last settled
         self.held: str | None = None
         """The member whose steps stay at their beginning, where they do not vote."""
         self.spoiler: str | None = None
@@ -78,6 +80,7 @@ class Director:
             return marked == self._crew.members.keys()
 
         self.until("every member saves a step", is_marked)
+        self._is_disturbed = False
         return {name: self._stage.hawser.agent(name).load() for name in self._crew.members}
 
     def cut(self) -> None:
@@ -125,13 +128,22 @@ class Director:
     def _interrupt(self, report: Report) -> str:
         """Play the stop that an order has at this report, and return the response."""
         for order in self._orders:
+            if (report.kind, report.value) == ("booked", order.name):
+                self._count_booking(order)
             for stop in order.stops:
                 if order.name == report.value and stop["at"] == report.kind:
                     order.stops.remove(stop)
                     return self._play(order, stop["at"], stop["then"])
         return "continue"
 
+    def _count_booking(self, order: Order) -> None:
+        order.bookings += 1
+        may_repeat = self._is_disturbed or order.name.startswith("careless")
+        message = f"{order.by} repeats the step of {order.name} without a fault or a conflict"
+        require(order.bookings == 1 or may_repeat, "repeated", message)
+
     def _play(self, order: Order, point: str, fault: str) -> str:
+        self._is_disturbed = True
         self._stage.note(f"  {order.name} of {order.by} is {point}: {fault}")
         self._stage.count(f"{fault} when {point}")
         match fault:
