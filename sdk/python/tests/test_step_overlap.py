@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import copy
 import dataclasses
 import json
@@ -22,7 +23,7 @@ import pytest
 from leases import end_lease
 from wait import until
 
-from hawserdb import AsyncHawser, Done, Hawser, TxnRequest
+from hawserdb import AsyncHawser, Done, Hawser, NotFound, TxnRequest
 from hawserdb._agents.parts import origins_of, parts_of, patch
 from hawserdb._leases.lease import renew
 
@@ -319,11 +320,15 @@ def test_queued_transactions_precede_each_step_and_later_ones_wait(hawser, agent
     calls = []
     seen = []
 
+    def has_begun(name):
+        with contextlib.suppress(NotFound):
+            return hawser.show_transaction(name)
+
     def enqueue(count):
         for _ in range(count):
             name = f"{txn}-{len(calls)}"
             calls.append(pool.submit(hawser.transact, {agent.name: 1}, id=name, timeout=LONG))
-            until(lambda name=name: name in str(hawser.call("GET", "transactions").json()))
+            until(lambda name=name: has_begun(name))
 
     def prepare(count, _):
         if count == 5:  # the last vote of the second round
