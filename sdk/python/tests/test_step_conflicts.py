@@ -14,9 +14,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from wait import until
-from wallets import LONG, RUNNERS, credits_of, pay, run_steps
+from wallets import LONG, RUNNERS, Flaky, credits_of, pay, run_steps
 
-from hawserdb import AsyncHawser, Done, Invalid
+from hawserdb import Aborted, AsyncHawser, Done, Hawser, Invalid, OutcomeUnknown, VoteNo
 
 each_runner = pytest.mark.parametrize("runner", RUNNERS)
 
@@ -238,7 +238,7 @@ def test_a_step_that_conflicts_with_its_own_commits_does_not_back_off(
     ("script", "balance"),
     [
         ("save pay fee", 89),
-        ("pay fee save pay fee save", 78),
+        ("same-id save fee", 89),
         ("tithe fee", None),
         ("new-id fee", None),
         ("count save pay fee", None),
@@ -247,6 +247,7 @@ def test_a_step_that_conflicts_with_its_own_commits_does_not_back_off(
 )
 def test_a_conflict_never_makes_a_step_pay_twice(hawser, agent, script, balance):
     """The step pays 10 credits. A repeat that cannot find that commit is refused."""
+    order = uuid.uuid4().hex
 
     def step(turn):
         state = turn.state
@@ -256,10 +257,10 @@ def test_a_conflict_never_makes_a_step_pay_twice(hawser, agent, script, balance)
             "pay": lambda: turn.transact({agent.name: -10}, timeout=LONG),
             "tithe": lambda: turn.transact({agent.name: -state["credits"] // 10}, timeout=LONG),
             "new-id": lambda: turn.transact({agent.name: -10}, id=uuid.uuid4().hex, timeout=LONG),
+            "same-id": lambda: turn.transact({agent.name: -10}, id=order, timeout=LONG),
             "fee": lambda: state.update(credits=state["credits"] - 1),
         }
-        is_resumed = state["credits"] == 79  # after the first payment and its fee were saved
-        for action in script.split()[3 if is_resumed else 0 :]:
+        for action in script.split():
             actions[action]()
         raise Done
 
@@ -267,6 +268,141 @@ def test_a_conflict_never_makes_a_step_pay_twice(hawser, agent, script, balance)
     with contextlib.nullcontext() if balance else refusal:
         run_steps("run", hawser, agent.name, step)
     assert credits_of(hawser, agent.name) == (balance or 90)
+
+
+@pytest.mark.parametrize("runner", ["run", "serve"])
+@pytest.mark.parametrize(
+    ("script", "balance"), [("pay fee save " * 3, 89), ("fee save pay fee", 88)]
+)
+def test_a_repeat_cannot_send_a_forgotten_commit_again(hawser, agent, runner, script, balance):
+    refusals = []
+
+    def step(turn):
+        state = turn.state
+        actions = {
+            "save": turn.save,
+            "pay": lambda: turn.transact({agent.name: -10}, timeout=LONG),
+            "fee": lambda: state.update(credits=state["credits"] - 1),
+        }
+        assert state["credits"] > 0
+        try:
+            for action in ["pay"] if refusals else script.split():
+                actions[action]()
+        except Invalid as refusal:
+            refusals.append(str(refusal))
+            if len(refusals) == 1:  # serve retries the step under a new claim
+                raise ConnectionError from refusal
+        raise Done
+
+    assert run_steps(runner, hawser, agent.name, step) == {"credits": balance}
+    assert ["let prepare make the change" in text for text in refusals] == [True, True]
+
+
+@pytest.mark.parametrize("numbered", ["payload", "id"])
+def test_a_loop_over_saved_orders_charges_a_fee_for_each(hawser, agent, numbered):
+    def prepare(state, request):
+        state["credits"] += request.json()["change"]
+
+    def step(turn):
+        state = turn.state
+        while state["orders"]:
+            order = state["orders"][0]
+            if numbered == "id":
+                turn.transact({agent.name: {"change": -10}}, id=order, timeout=LONG)
+            else:
+                turn.transact({agent.name: {"change": -10, "order": order}}, timeout=LONG)
+            state["credits"] -= 1
+            state["orders"].remove(order)
+            turn.save()
+        raise Done
+
+    start = {"credits": 100, "orders": [uuid.uuid4().hex for _ in range(4)]}
+    state = run_steps("run", hawser, agent.name, step, start=start, prepare=prepare)
+    assert state == {"credits": 56, "orders": []}
+
+
+@pytest.mark.parametrize("runner", ["run", "serve"])
+def test_a_loop_over_messages_charges_a_fee_for_each(hawser, agent, runner):
+    def step(turn):
+        while turn.receive(timeout=0):
+            turn.state["credits"] -= 1
+            turn.transact({agent.name: -10}, timeout=LONG)
+            turn.save()
+        raise Done
+
+    assert run_steps(runner, hawser, agent.name, step, messages=3) == {"credits": 67}
+
+
+@pytest.mark.parametrize("runner", ["run", "serve"])
+@pytest.mark.parametrize("charges_always", [False, True])
+def test_a_repeat_that_skips_its_payment_and_its_change_is_reported(
+    hawser, agent, caplog, runner, charges_always
+):
+    commits = []
+
+    def step(turn):
+        can_pay = turn.state["credits"] >= 60
+        if can_pay:
+            commits.append(turn.transact({agent.name: -60}, timeout=LONG).id)
+        if can_pay or charges_always:
+            turn.state["credits"] -= 1
+        raise Done
+
+    assert run_steps(runner, hawser, agent.name, step) == {"credits": 40 - charges_always}
+    warnings = [line for line in caplog.messages if "did not reach" in line and commits[0] in line]
+    assert len(warnings) == (0 if charges_always else 1)
+
+
+def test_a_repeat_does_not_replace_a_payment_with_an_unknown_outcome(hawser, agent, monkeypatch):
+    request, losses = Hawser._request, [OutcomeUnknown("the response was lost")]
+
+    async def lose(db, method, path, **options):
+        answer = await request(db, method, path, **options)
+        if path == "transactions" and answer.json()["state"] != "PENDING" and losses:
+            raise losses.pop()
+        return answer
+
+    def step(turn):
+        with contextlib.suppress(OutcomeUnknown):
+            turn.transact({agent.name: -turn.state["credits"] // 10}, timeout=LONG)
+        turn.state["credits"] -= 1
+        raise Done
+
+    monkeypatch.setattr(Hawser, "_request", lose)
+    with pytest.raises(Invalid, match="Save the order first"):
+        run_steps("run", hawser, agent.name, step)
+    assert credits_of(hawser, agent.name) == 90
+
+
+def test_a_repeat_may_replace_an_aborted_payment(hawser, agent):
+    def prepare(state, request):
+        if request.json() == -10:
+            raise VoteNo("not this amount")
+        pay(state, request)
+
+    def step(turn):
+        balance = turn.state["credits"]
+        with contextlib.suppress(Aborted):
+            turn.transact({agent.name: -balance // 10}, timeout=LONG)
+        if balance == 100:
+            turn.wait(deposit, hawser, agent.name)
+            turn.state["credits"] = balance - 1
+        raise Done
+
+    assert run_steps("run", hawser, agent.name, step, prepare=prepare) == {"credits": 117}
+
+
+def test_a_deposit_is_no_progress_of_the_steps_save(hawser, agent):
+    flaky = Flaky()
+
+    def step(turn):
+        turn.wait(deposit, hawser, agent.name)
+        turn.save()
+        turn.transact({agent.name: -10}, timeout=LONG)
+        flaky()
+        raise Done
+
+    assert run_steps("run", hawser, agent.name, step) == {"credits": 150}
 
 
 def test_the_retry_of_a_served_step_does_not_pay_twice(hawser, agent, caplog):

@@ -169,6 +169,21 @@ def test_a_repeat_gets_the_first_commit(hawser, agent, shop, runner, caller):
     assert credits_of(hawser, shop) == 30
 
 
+@each_runner
+def test_a_repeat_that_passes_its_own_save_again_pays_once(hawser, agent, shop, runner):
+    flaky = Flaky()
+
+    def step(turn):
+        turn.state["status"] = "paying"
+        turn.save()
+        turn.transact({shop: 30}, timeout=LONG)
+        flaky()
+        raise Done
+
+    run_steps(runner, hawser, agent.name, step, prepare=None)
+    assert credits_of(hawser, shop) == 30
+
+
 def test_only_the_runners_save_forgets_a_commit(hawser, agent, shop):
     repeated = []
 

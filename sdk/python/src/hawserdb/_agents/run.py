@@ -55,7 +55,7 @@ from .question import Questions
 from .step_call import StepCall
 from .step_commits import StepCommits
 from .step_state import StepConflict, StepState
-from .step_warnings import StepWarnings
+from .step_warnings import SKIPPED_COMMIT, StepWarnings
 from .transact import MAX_TIMEOUT, TIMEOUT, Committed, transact
 from .turn_step import TurnStep
 from .votes import Prepare, Voter
@@ -924,16 +924,18 @@ class Runner(Generic[S]):
         if self._unknown and content_type == _state.JSON:
             data = self._unknown.add(data, state)
         labels = labels | turn._stream.labels()
-        messages, before = turn._messages(), self._saved
-        # A repeat that saves again what its earlier attempt has saved must still find the commits.
-        is_unchanged = not (is_last or messages) and data == before
-        if is_unchanged and self._conflicts.unreached():
-            await self._write(own, data, content_type, labels, messages)
-            self._conflicts.record_unchanged(own._last_save)
-        else:
-            with turn._step.saving(is_last=is_last):
-                await self._write(own, data, content_type, labels, messages, FORGET_COMMITS)
-                change = None if is_last else Change(before, data, content_type)
+        # The voter's copy has the commits during the step's waits.
+        change = Change(self._voter.saved if self._voter else self._saved, data, content_type)
+        messages = turn._messages()
+        with turn._step.saving(is_last=is_last, is_changed=data != change.before) as keeps_commits:
+            commits = KEEP_COMMITS if keeps_commits else FORGET_COMMITS
+            await self._write(own, data, content_type, labels, messages, commits)
+            if keeps_commits:
+                self._conflicts.record_unchanged(own._last_save)
+            elif is_last:
+                for txn in self._conflicts.record_end(own._last_save, change):
+                    self._warnings.warn(SKIPPED_COMMIT, txn)
+            else:
                 self._conflicts.record_save(own._last_save, change)
         self._saved, self._pause = data, MIN_BACKOFF
         self._commits.saved()

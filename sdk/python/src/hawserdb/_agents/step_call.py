@@ -14,7 +14,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Self
 
-from .._base.errors import Aborted, Conflict, HawserError, Invalid, rejects_fence
+from .._base.errors import Aborted, Conflict, HawserError, Invalid, OutcomeUnknown, rejects_fence
 from .._store.step import Position, Scope, TxnIdentity
 from .._tasks.waits import Flag
 from .._transport.connection import Connection
@@ -52,6 +52,9 @@ class StepCall:
                 self._has_failed = True
                 self._give_back()
         if self._scope:
+            is_refused = isinstance(error, HawserError) and not isinstance(error, OutcomeUnknown)
+            if self._txn and is_refused:
+                self._scope.step.record_failure(self._txn)
             self._scope.step.in_flight.discard(self._ended)
         self._ended.set()
 
@@ -135,10 +138,10 @@ class StepCall:
         """Enclose the request, and the wait for its decision."""
         return self._scope.step.waiting(self._txn) if self._scope else contextlib.nullcontext()
 
-    def record_commit(self, *, is_repeated: bool) -> None:
+    def record_commit(self, txn_id: str, *, is_repeated: bool) -> None:
         """Report the commit to the step. A repeat skips the commits of an effect by design."""
         if self._scope and self._txn:
-            self._scope.step.record_commit(self._txn, is_repeated=is_repeated)
+            self._scope.step.record_commit(self._txn, txn_id, is_repeated=is_repeated)
 
 
 def _is_in(runner: Connection, db: Connection, cluster: Mapping[str, Any]) -> bool:

@@ -71,7 +71,7 @@ class StepCommits:
 def recording(txn: str | None) -> contextlib.AbstractContextManager[None]:
     """Record a transaction for the calling step, if there is one.
 
-    A transaction without an id is ignored, because a correct repeat must skip it.
+    A transaction without an id is ignored, because a correct repeat may skip it.
     """
     commits = _current.get()
     return commits.recording(txn) if commits and isinstance(txn, str) else contextlib.nullcontext()

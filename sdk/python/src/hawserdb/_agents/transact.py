@@ -219,7 +219,7 @@ async def _attempt(
     # After a lost response, the node marks this call's own commit as a repeat.
     is_own = (decided["txn"], decided["deadline_at"]) == (txn, deadline)
     result.repeated = decided.get("repeated", False) and not is_own
-    call.record_commit(is_repeated=result.repeated)
+    call.record_commit(result.id, is_repeated=result.repeated)
     return result
 
 

@@ -40,6 +40,7 @@ class TurnStep(Step):
         self._after = own.head
         self._saves = 0
         self._saves_in_flight = 0
+        self._has_transacted = False  # whether a transaction has got a position
 
     @property
     def agent(self) -> Owned:
@@ -59,18 +60,29 @@ class TurnStep(Step):
             with self._lock:
                 if self._saves_in_flight:
                     continue
+                self._has_transacted = True
                 self._after = self._after or self._own.head
                 scope = "messages/" + ",".join(map(str, self.consumed))
                 fence = "" if self.has_finished else self._own._fence()["Hawser-Fence"]
                 return Position(fence, self._after, scope, self._saves)
 
     @contextlib.contextmanager
-    def saving(self, *, is_last: bool) -> Iterator[None]:
-        """Enclose the runner's save, which forgets the step's commits."""
+    def saving(self, *, is_last: bool, is_changed: bool) -> Iterator[bool]:
+        """Enclose the runner's save, and report whether it must keep the step's commits.
+
+        A save without progress may only repeat a save of an earlier attempt, perhaps in another
+        process. If it forgot the commits that followed, the step would pay again.
+        """
         with self._lock:
+            is_progress = is_last or is_changed or self.consumed
+            keeps = not is_progress and (
+                not self._has_transacted or bool(self._conflicts.unreached())
+            )
             self._saves_in_flight += 1
         try:
-            yield
+            yield keeps
+            if keeps:
+                return
             with self._lock:
                 self.consumed = []
                 self._after = self._own.head
@@ -105,8 +117,15 @@ class TurnStep(Step):
             has_committed = txn and self._conflicts.record_request(txn, tuple(self.consumed))
         return contextlib.nullcontext() if has_committed else voter.needed()
 
-    def record_commit(self, txn: TxnIdentity, *, is_repeated: bool) -> None:
+    def record_commit(self, txn: TxnIdentity, txn_id: str, *, is_repeated: bool) -> None:
         """Record that a transaction outside of effects has returned a commit."""
         if self._state.voter:
             with self._lock:
-                self._conflicts.record_commit(txn, tuple(self.consumed), is_repeated=is_repeated)
+                messages = tuple(self.consumed)
+                self._conflicts.record_commit(txn, txn_id, messages, is_repeated=is_repeated)
+
+    def record_failure(self, txn: TxnIdentity) -> None:
+        """Record that a transaction outside of effects was aborted or refused."""
+        if self._state.voter:
+            with self._lock:
+                self._conflicts.record_failure(txn)

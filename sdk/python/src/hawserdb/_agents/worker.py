@@ -93,7 +93,7 @@ class Worker:
         self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
         self._inboxes = FullInboxes(prefix)
-        # By agent, the conflicts of steps that have committed and then failed. The oldest is first.
+        # By agent, the conflicts of steps that have not succeeded yet. The oldest is first.
         self._conflicts: dict[str, Conflicts] = {}
         # The open questions and waiting saves of each step that has no slot.
         self._asking = collections.Counter[Grant]()

@@ -90,8 +90,11 @@ class Step(abc.ABC):
         """Enclose the wait for an answer or a transaction. Effects pass no identity."""
         return contextlib.nullcontext()
 
-    def record_commit(self, txn: TxnIdentity, *, is_repeated: bool) -> None:  # noqa: B027
+    def record_commit(self, txn: TxnIdentity, txn_id: str, *, is_repeated: bool) -> None:  # noqa: B027
         """Record that a transaction outside of effects has returned a commit."""
+
+    def record_failure(self, txn: TxnIdentity) -> None:  # noqa: B027
+        """Record that a transaction outside of effects was aborted or refused."""
 
 
 class Scope:
