@@ -6,10 +6,10 @@
 import assert from "node:assert/strict";
 import { after, before, type TestContext, test } from "node:test";
 import { withholdLimit } from "../src/agents/withholding.js";
-import { done, type RunOptions, type Step } from "../src/index.js";
+import { done, HawserError, type RunOptions, type Step } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { until } from "./relay.js";
-import { Account, elsewhere, long, runners, start, type Wallet, type WalletTurn } from "./wallets.js";
+import { Account, elsewhere, long, rateLimit, runners, start, type Wallet, type WalletTurn } from "./wallets.js";
 
 let hawser: Server;
 before(async () => {
@@ -98,6 +98,29 @@ for (const runner of runners) {
     );
     assert.deepEqual([wallet.credits, backoffs(account)], [67, 0]);
   });
+
+  for (const [script, credits] of Object.entries({ "pay fee save pay fee save pay fee save": 89, "fee save pay fee": 88 })) {
+    test(`${runner}: a repeat cannot send a forgotten commit again: ${script}`, async () => {
+      const account = new Account(hawser, runner);
+      const refusals: string[] = [];
+      const wallet = await account.finish(async (turn) => {
+        const { state } = turn;
+        try {
+          for (const action of refusals.length > 0 ? ["pay"] : script.split(" ")) {
+            if (action === "pay") await account.pay(turn, 10);
+            else if (action === "fee") state.credits -= 1;
+            else await turn.save();
+          }
+        } catch (error) {
+          if (!(error instanceof HawserError) || error.code !== "invalid") throw error;
+          if (refusals.push(error.message) === 1) throw rateLimit(); // serve retries the step under a new claim
+        }
+        return done;
+      });
+      assert.deepEqual([wallet.credits, refusals.length], [credits, 2]);
+      for (const refusal of refusals) assert.match(refusal, /let prepare make the change.*"\/credits"/);
+    });
+  }
 
   test(`${runner}: a wallet that never stops receiving finishes its steps, and calls its model once each`, async (t) => {
     withholdFor(t, long.timeout);
@@ -242,20 +265,24 @@ test("a repeat tries a refused payment again, and then gets its commit", async (
   assert.deepEqual([wallet.credits, account.attempts], [89, 2]);
 });
 
-test("a loop that saves each payment with its fee finishes", async () => {
-  const account = new Account(hawser, "run");
-  const wallet = await account.finish(async (turn) => {
-    const { state } = turn;
-    while (state.notes.length < 4) {
-      await account.pay(turn, 10);
-      state.credits -= 1;
-      state.notes.push("paid");
-      await turn.save();
-    }
-    return done;
+for (const place of ["payload", "id"]) {
+  test(`a loop that saves each payment with its fee finishes, if the ${place} has the order's number`, async () => {
+    const account = new Account(hawser, "run");
+    const wallet = await account.finish(async (turn) => {
+      const { state } = turn;
+      while (state.notes.length < 4) {
+        const order = `order-${state.notes.length}`;
+        if (place === "id") await turn.transact({ [account.name]: -10 }, { ...long, id: order });
+        else await turn.transact({ [account.name]: { change: -10, order } }, long);
+        state.credits -= 1;
+        state.notes.push("paid");
+        await turn.save();
+      }
+      return done;
+    });
+    assert.deepEqual([wallet.credits, backoffs(account)], [56, 0]);
   });
-  assert.deepEqual([wallet.credits, backoffs(account)], [56, 0]);
-});
+}
 
 test("commits before the first access to the state are no conflict", async () => {
   const account = new Account(hawser, "run");

@@ -3,13 +3,14 @@
 
 // Decides how a step continues after a conflict with a commit, and keeps its repeat from paying again.
 
-import { hasCode, invalid } from "../base/errors.js";
+import { type HawserError, hasCode, invalid } from "../base/errors.js";
 import { type Encoded, isSame } from "../codec/state.js";
 import { ChangedFields } from "./changed-fields.js";
 import { comparable, type StepConflict } from "./overlap.js";
 import type { Commit } from "./transact.js";
 
 const maxCalls = 1000; // that are remembered for one step
+const seeManual = 'see "Save the order first" in the manual';
 
 /** A transaction of a step, outside its effects. */
 export interface StepCall {
@@ -17,6 +18,8 @@ export interface StepCall {
   id: string | undefined;
   /** The identity under which the node keeps a commit without an id. It is undefined once a save has made the node forget it. */
   identity: string | undefined;
+  /** The scope and the payloads of a call without an id. */
+  order?: string;
   /** The participants. */
   agents: string;
   /** The participants with their payloads. */
@@ -36,6 +39,8 @@ interface Remembered extends StepCall {
   txn?: string;
   /** Whether the running attempt has made this call. */
   isReached: boolean;
+  /** Whether an earlier attempt may have committed this call. */
+  isEarlier: boolean;
   /** Whether the call has certainly not committed. */
   hasFailed: boolean;
   /** Whether the step has saved progress after the call, so that a correct repeat may skip it. */
@@ -44,20 +49,43 @@ interface Remembered extends StepCall {
 
 /** The conflicts of one agent's current step, and the transactions that its repeat must reach. */
 export class Conflicts {
+  /** The last conflict, until a save stores a change of its path. */
   #last: StepConflict | undefined;
+  /** The last conflict, until the step succeeds. */
+  #cause: StepConflict | undefined;
   /** The first message that the last conflict has returned to the inbox, if any. */
   #returned: number | undefined;
   #calls: Remembered[] = [];
+  /** The orders that earlier attempts have committed, and that a save has made the node forget. The oldest is first. */
+  readonly #spent = new Set<string>();
 
   /** Whether an attempt has had a conflict, and the step has not got past it. */
   get hasOccurred(): boolean {
     return this.#last !== undefined;
   }
 
+  /** Whether the step has had no conflict at all. */
+  get isEmpty(): boolean {
+    return this.#cause === undefined;
+  }
+
   /** Records that the step starts from the saved state. */
   beginAttempt(): void {
-    if (!this.#last) this.#calls = [];
-    for (const call of this.#calls) call.isReached = false;
+    if (this.isEmpty) this.#calls = [];
+    for (const call of this.#calls) {
+      call.isReached = false;
+      call.isEarlier = true;
+    }
+    this.#collectSpent();
+  }
+
+  #collectSpent(): void {
+    for (const { order, identity, isEarlier, hasFailed } of this.#calls)
+      if (order && !identity && isEarlier && !hasFailed) this.#spent.add(order);
+    for (const oldest of this.#spent) {
+      if (this.#spent.size <= maxCalls) break;
+      this.#spent.delete(oldest);
+    }
   }
 
   /** Returns the commits of earlier attempts that the running attempt has not reached. */
@@ -68,9 +96,11 @@ export class Conflicts {
   /** Sends a transaction, unless it may be an earlier attempt's payment in another form. */
   async guard(call: StepCall, send: () => Promise<Commit>): Promise<Commit> {
     const known = this.#calls.find(({ id, identity }) => id === call.id && identity === call.identity);
+    const mayHaveCommitted = known !== undefined && !known.hasFailed;
+    if (!mayHaveCommitted) this.#checkUnspent(call);
     if (!known) this.#checkNew(call);
     const remembered = known ?? this.#remember(call);
-    const mayHaveCommitted = known !== undefined && !known.hasFailed;
+    remembered.isEarlier &&= mayHaveCommitted;
     remembered.isReached = true;
     remembered.hasFailed = false;
     try {
@@ -83,19 +113,21 @@ export class Conflicts {
     }
   }
 
+  #checkUnspent({ order }: StepCall): void {
+    if (!this.#cause || !order || !this.#spent.has(order)) return;
+    throw refusal(this.#cause, `let prepare make the change, or put the order's number into the payload; ${seeManual}`);
+  }
+
   #checkNew({ agents, payloads, firstMessage }: StepCall): void {
     // A loop that has taken the returned message again is past the payments that it saved for earlier messages.
     const isPastSaved = firstMessage !== undefined && firstMessage === this.#returned;
     const isSimilar = (earlier: Remembered) =>
       earlier.isSaved ? !isPastSaved && earlier.payloads === payloads : earlier.agents === agents;
-    if (!this.#last || !this.#unreached().some(isSimilar)) return;
-    const problem = "this transaction may repeat one that the step committed before it was repeated, so it was not sent";
-    const remedy = 'see "Save the order first" in the manual';
-    throw invalid(`${problem}; ${remedy}; the step was repeated because ${this.#last.detail}`, this.#last);
+    if (this.#last && this.#unreached().some(isSimilar)) throw refusal(this.#last, seeManual);
   }
 
   #remember(call: StepCall): Remembered {
-    const remembered: Remembered = { ...call, isReached: true, hasFailed: false, isSaved: false };
+    const remembered: Remembered = { ...call, isReached: true, isEarlier: false, hasFailed: false, isSaved: false };
     const oldest = this.#calls.length < maxCalls ? -1 : this.#calls.findIndex(({ isSaved }) => isSaved);
     if (oldest >= 0) this.#calls.splice(oldest, 1);
     if (this.#calls.length < maxCalls) this.#calls.push(remembered);
@@ -109,6 +141,7 @@ export class Conflicts {
   record(conflict: StepConflict, { hasCommitted, firstMessage }: Conflicted): boolean {
     const isFirst = !this.#last;
     this.#last = conflict;
+    this.#cause = conflict;
     this.#returned = firstMessage;
     return isFirst || (hasCommitted && this.#unreached().every(({ isSaved }) => isSaved));
   }
@@ -120,14 +153,15 @@ export class Conflicts {
 
   /** Records a save that has made the node forget the commits. The step is past a conflict once it has saved that write. */
   saved(save: StepSave): void {
-    if (this.#last && hasChanged(save, this.#last.path)) {
-      this.#last = undefined;
-      this.#calls = this.#calls.filter(({ isReached }) => isReached);
-    }
     const hasProgressed = this.#calls.length > 0 && isProgress(save);
     for (const call of this.#calls) {
       call.identity = undefined;
       call.isSaved ||= call.isReached && hasProgressed;
+    }
+    this.#collectSpent();
+    if (this.#last && hasChanged(save, this.#last.path)) {
+      this.#last = undefined;
+      this.#calls = this.#calls.filter(({ isReached }) => isReached);
     }
   }
 
@@ -143,8 +177,16 @@ export class Conflicts {
   /** Records that the step has ended, or that another process may have completed it. */
   clear(): void {
     this.#last = undefined;
+    this.#cause = undefined;
     this.#calls = [];
+    this.#spent.clear();
   }
+}
+
+/** Returns the error for a transaction that could pay a second time. */
+function refusal(conflict: StepConflict, remedy: string): HawserError {
+  const problem = "this transaction may repeat one that the step committed before it was repeated, so it was not sent";
+  return invalid(`${problem}; ${remedy}; the step was repeated because ${conflict.detail}`, conflict);
 }
 
 /** A save of a step. */

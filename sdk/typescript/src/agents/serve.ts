@@ -313,7 +313,7 @@ class DueRunner<S> extends Runner<S> {
   #rememberConflicts(): void {
     const { conflicts } = this.history;
     const { conflicted } = this.#worker;
-    if (!conflicts.hasOccurred) return;
+    if (conflicts.isEmpty) return;
     conflicted.set(this.#own.name, { step: this.#stepId, conflicts });
     const [oldest = ""] = conflicted.keys();
     if (conflicted.size > maxConflicted) conflicted.delete(oldest);

@@ -163,13 +163,14 @@ export class StepAttempt implements Initiator {
       );
     }
     await this.#ensureVersion();
-    const [occurrence, free] = occurrences.take(JSON.stringify([scope, described.payloads]));
+    const order = JSON.stringify([scope, described.payloads]);
+    const [occurrence, free] = occurrences.take(order);
     const namespace = db.namespace === own.db.namespace ? undefined : own.db.namespace;
     const step = { namespace, agent: own.name, fence: own.hold.fence, after: own.head, scope, occurrence };
     try {
       if (effect) return await send(step); // a repeat skips a finished effect, and need not reach its commits
       const identity = JSON.stringify([scope, described.payloads, occurrence]);
-      return await this.#conflicts.guard({ ...described, identity }, () => send(step));
+      return await this.#conflicts.guard({ ...described, order, identity }, () => send(step));
     } catch (error) {
       free(); // the program's own retry then finds a commit whose response was lost
       throw error;
