@@ -102,8 +102,8 @@ type Effect struct {
 	Reason   string
 	Resolved bool
 	// Result is the recorded result, or nil if the caller did not request results. In the list of a
-	// [Version]'s effects, Result is also nil once the results exceed [MaxEffectResults] in total.
-	// ResultSize is the result's length, even if Result is nil.
+	// [Version]'s effects, Result is also nil if it exceeds 1,000,000 bytes, or once the results exceed
+	// [MaxEffectResults] in total. ResultSize is the result's length, even if Result is nil.
 	Result     []byte
 	ResultSize int64
 	// ResultGone is set if the effect is done but the journal lacks its result, because the result
@@ -124,8 +124,9 @@ const (
 	// MaxEffectResult is the maximum total size in bytes of the results that one save records. It
 	// also limits a result that is recorded manually.
 	MaxEffectResult = 64 << 10
-	// MaxLongEffectResult is the maximum size in bytes of a result that a journal stores.
-	MaxLongEffectResult = 1_000_000
+	// MaxLongEffectResult is the maximum size in bytes of a result that a journal stores. Below
+	// feature level 11, the maximum is 1,000,000 bytes.
+	MaxLongEffectResult = 16 << 20
 	// MaxEffectsPerSave is the maximum number of effect outcomes that one save records.
 	MaxEffectsPerSave = 16
 	// MaxEffects is the number of recent effects that a journal always retains. It is also the

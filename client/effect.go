@@ -102,9 +102,10 @@ func NotDone(err error) error {
 // together with an error. The client then keeps the outcome in memory, and its next Effect with
 // this id records the outcome without calling run.
 //
-// If a result exceeds hawser.MaxLongEffectResult bytes, Effect returns it, but the journal records
-// only that the effect has happened. A journal also evicts old results. In both cases a later call
-// fails with hawser.ErrEffectResultGone, unless this client still has the result in memory.
+// If a result exceeds hawser.MaxLongEffectResult bytes, the journal records only that the effect has
+// happened. Effect returns that result once, with an error that matches hawser.ErrTooLarge and
+// hawser.ErrEffectResultGone. Later calls fail with hawser.ErrEffectResultGone, as they do after the
+// journal has evicted an old result.
 //
 // Within one client, calls for the same effect run one at a time.
 func (a *Agent) Effect(
@@ -125,8 +126,6 @@ func (a *Agent) Effect(
 	o := effectOptionsOf(opts)
 	e, may, err := r.begin(ctx, a, id, policy, o)
 	switch {
-	case errors.Is(err, hawser.ErrEffectResultGone) && r.stage == notKept:
-		return slices.Clone(r.end.GetResult()), nil
 	case err != nil:
 		return nil, err
 	case !may:
@@ -201,10 +200,14 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 	if err != nil {
 		return e, false, err
 	}
-	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // older nodes report a removed result with the ResultGone flag instead of an error
+	e = wire.EffectFromProto(resp.GetEffect())
+	if resp.GetEffect().GetResultInPieces() {
+		e, err = a.readResult(ctx, e)
+	}
+	if err == nil && e.ResultGone { // older nodes report a removed result with the ResultGone flag instead of an error
 		return hawser.Effect{}, false, hawser.EffectResultGoneError(a.id, id)
 	}
-	return e, resp.GetRun(), nil
+	return e, resp.GetRun(), err
 }
 
 // FinishEffect records an effect's success and result without a save. It is idempotent. The result
@@ -236,38 +239,6 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 	}
 	resp, err := hawserv1.NewEffectsClient(a.effectCall("finish effect", end.GetId())).FinishEffect(ctx, req)
 	return wire.EffectFromProto(resp.GetEffect()), err
-}
-
-// effectPiece is the size of the pieces in which a large effect result is sent. It exceeds
-// hawser.MaxEffectResult, so that a node without support for pieces rejects the first one.
-const effectPiece = 256 << 10
-
-// finishInPieces sends a request with a large result as several calls.
-func (a *Agent) finishInPieces(ctx context.Context, req *hawserv1.FinishEffectRequest) (e hawser.Effect, err error) {
-	id, result := req.GetEnd().GetId(), req.GetEnd().GetResult()
-	if len(result) > hawser.MaxLongEffectResult {
-		return e, hawser.Errorf(hawser.CodeTooLarge, "finish effect", a.id.String()+" "+id,
-			"the result has %d bytes, the limit is %d; store the result elsewhere and record its location", len(result), hawser.MaxLongEffectResult)
-	}
-	digest := sha256.Sum256(result)
-	for offset := 0; offset < len(result) && !e.State.Finished(); offset += effectPiece {
-		piece := &hawserv1.FinishEffectRequest{
-			Agent: req.GetAgent(), Fence: req.GetFence(), Generation: req.GetGeneration(), Nonce: req.GetNonce(),
-			End:   &hawserv1.EffectEnd{Id: id, Result: result[offset:min(offset+effectPiece, len(result))]},
-			Piece: &hawserv1.EffectPiece{Offset: uint64(offset), Size: uint64(len(result)), Sha256: digest[:]},
-		}
-		cl := a.effectCall("finish effect", id)
-		cl.bytes = effectPiece
-		resp, err := hawserv1.NewEffectsClient(cl).FinishEffect(ctx, piece)
-		if err != nil {
-			return hawser.Effect{}, err
-		}
-		e = wire.EffectFromProto(resp.GetEffect())
-	}
-	if !e.ResultGone {
-		e.Result = result
-	}
-	return e, nil
 }
 
 // Resolution is the manually determined outcome of an effect.
@@ -305,7 +276,7 @@ func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (haw
 	budget, release := budgetOf(ctx, a.client.timeout(0))
 	defer release()
 	if r.Attempt == 0 {
-		current, err := a.ShowEffect(budget, id)
+		current, err := a.showEffectFrom(budget, id, 0)
 		if err != nil {
 			return hawser.Effect{}, err
 		}
@@ -365,9 +336,10 @@ func (a *Agent) ShowEffect(ctx context.Context, id string) (e hawser.Effect, err
 	if err := a.checkEffect(id); err != nil {
 		return e, err
 	}
-	req := &hawserv1.ShowEffectRequest{Agent: wire.AgentToProto(a.id), Id: id}
-	resp, err := hawserv1.NewEffectsClient(a.client.read("effect", a.id.String()+" "+id, readOptions{})).ShowEffect(ctx, req)
-	return wire.EffectFromProto(resp.GetEffect()), err
+	if e, err = a.showEffectFrom(ctx, id, 0); err != nil {
+		return e, err
+	}
+	return a.readResult(ctx, e)
 }
 
 func (a *Agent) effectCall(op, id string) *call {

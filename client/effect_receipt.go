@@ -6,6 +6,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -32,9 +33,6 @@ const (
 	// nothingKnown means that the client knows nothing about the effect that the cluster's journal
 	// lacks.
 	nothingKnown receiptStage = iota
-	// notKept means that the journal records the effect as finished, but does not contain its
-	// result.
-	notKept
 	// notCalled means that the journal may show the effect as begun, although the effect's function
 	// has not run.
 	notCalled
@@ -91,17 +89,18 @@ func (r *receipt) record(ctx context.Context, a *Agent, end *hawserv1.EffectEnd,
 }
 
 // finish sends the effect's outcome to the cluster's journal. If the result is too long, finish
-// records hawser.EffectResultNotKept instead.
+// records hawser.EffectResultNotKept instead, and returns the error that later calls get.
 func (r *receipt) finish(ctx context.Context, a *Agent, o effectOptions) error {
 	o.nonce = r.nonce
-	e, err := a.finishEffect(ctx, r.end, o)
-	if errors.Is(err, hawser.ErrTooLarge) {
-		e, err = a.finishEffect(ctx, &hawserv1.EffectEnd{Id: r.end.GetId(), Result: []byte(hawser.EffectResultNotKept)}, o)
+	id := r.end.GetId()
+	_, err := a.finishEffect(ctx, r.end, o)
+	if refusal := err; errors.Is(refusal, hawser.ErrTooLarge) {
+		if _, err = a.finishEffect(ctx, &hawserv1.EffectEnd{Id: id, Result: []byte(hawser.EffectResultNotKept)}, o); err == nil {
+			*r = receipt{}
+			return fmt.Errorf("%w; the cause: %w", hawser.EffectResultGoneError(a.id, id), refusal)
+		}
 	}
-	switch {
-	case err == nil && e.ResultGone:
-		r.stage = notKept
-	case err == nil, errors.Is(err, hawser.ErrRequestMismatch), errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrInvalid):
+	if err == nil || errors.Is(err, hawser.ErrRequestMismatch) || errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrInvalid) {
 		*r = receipt{} // drop the receipt, because the cluster's journal either has an outcome for the effect or will never accept this one
 	}
 	return err

@@ -14,17 +14,18 @@ import (
 // not recorded yet are the last to be evicted.
 func TestReceipts_DropTheCheapestFirst(t *testing.T) {
 	var s receipts
-	large := &hawserv1.EffectEnd{Result: make([]byte, maxReceiptBytes/2)}
 	s.put("paid", &receipt{stage: notRecorded, end: &hawserv1.EffectEnd{Result: []byte("receipt")}})
-	s.put("old", &receipt{stage: notKept, end: large})
-	s.put("new", &receipt{stage: notKept, end: large})
-	if s.kept["old"] != nil || s.kept["new"] == nil {
-		t.Errorf("%d receipts with %d bytes", len(s.kept), s.bytes)
-	}
 	for i := range maxReceipts + 1 {
 		s.put(fmt.Sprint(i), &receipt{stage: notCalled})
 	}
 	if len(s.kept) != maxReceipts || s.kept["1"] != nil || s.take("paid").stage != notRecorded || s.bytes != 0 {
+		t.Errorf("%d receipts with %d bytes", len(s.kept), s.bytes)
+	}
+	s = receipts{}
+	large := &hawserv1.EffectEnd{Result: make([]byte, maxReceiptBytes/2+1)}
+	s.put("old", &receipt{stage: notRecorded, end: large})
+	s.put("new", &receipt{stage: notRecorded, end: large})
+	if s.kept["old"] != nil || s.kept["new"] == nil {
 		t.Errorf("%d receipts with %d bytes", len(s.kept), s.bytes)
 	}
 }

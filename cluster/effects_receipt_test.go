@@ -39,9 +39,8 @@ func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 	return cluster
 }
 
-// Claim: a long effect result is stored and can be read through any node. A result above the size
-// limit is not stored, but the effect still never runs again. The client that ran the effect keeps
-// the result in memory. Other clients get an error that the result was dropped.
+// Claim: a long effect result is stored, and can be read through any node and through a fork. A
+// result above the size limit fails in the first attempt, and the effect never runs again.
 func TestEffects_LongResults(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -55,25 +54,41 @@ func TestEffects_LongResults(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = follower.Close() }()
-		for _, size := range []int{hawser.MaxEffectResult + 1, 256 << 10, hawser.MaxLongEffectResult, hawser.MaxLongEffectResult + 1} {
+		for _, size := range []int{hawser.MaxEffectResult + 1, 1_000_000, 1_000_001, hawser.MaxLongEffectResult, hawser.MaxLongEffectResult + 1} {
 			id, page, calls := fmt.Sprint(size), make([]byte, size), 0
 			_, _ = rand.Read(page)
 			read := func(a *client.Agent) ([]byte, error) {
 				return a.Effect(t.Context(), id, hawser.OnUnknownRetry, func(context.Context, string) ([]byte, error) { calls++; return page, nil })
 			}
-			for range 2 {
-				if got, err := read(a); err != nil || !bytes.Equal(got, page) {
-					t.Fatalf("%d bytes: got %d, %v", size, len(got), err)
+			isKept := size <= hawser.MaxLongEffectResult
+			if _, err := read(a); isKept != (err == nil) || isKept == errors.Is(err, hawser.ErrTooLarge) || isKept == errors.Is(err, hawser.ErrEffectResultGone) {
+				t.Fatalf("%d bytes: the first attempt got %v", size, err)
+			}
+			if _, err := a.Fork(t.Context(), "fork-"+id); err != nil {
+				t.Fatal(err)
+			}
+			for _, other := range []*client.Agent{a, follower.Agent("fork-" + id)} {
+				got, err := read(other)
+				if isKept && !bytes.Equal(got, page) {
+					t.Errorf("%d bytes: %s got %d bytes and %v", size, other.ID(), len(got), err)
+				}
+				if !isKept && !errors.Is(err, hawser.ErrEffectResultGone) {
+					t.Errorf("%d bytes: %s got %v, want that the result is gone", size, other.ID(), err)
 				}
 			}
-			got, err := read(follower.Agent("reader"))
-			if isKept := size <= hawser.MaxLongEffectResult; isKept && !bytes.Equal(got, page) || !isKept && !errors.Is(err, hawser.ErrEffectResultGone) || calls != 1 {
-				t.Errorf("%d bytes: another client got %d, %v; %d calls", size, len(got), err, calls)
+			if shown, err := a.ShowEffect(t.Context(), id); err != nil || isKept != bytes.Equal(shown.Result, page) {
+				t.Errorf("%d bytes: ShowEffect got %d bytes and %v", size, len(shown.Result), err)
+			}
+			if calls != 1 {
+				t.Errorf("%d bytes: got %d calls, want 1", size, calls)
 			}
 		}
 		cp, err := follower.Agent("reader").Restore(t.Context())
-		if err != nil || len(cp.Effects) != 4 || len(cp.Effects[2].Result) != hawser.MaxLongEffectResult || !cp.Effects[3].ResultGone {
-			t.Errorf("a restore lists %d effects: %v", len(cp.Effects), err)
+		if err != nil || len(cp.Effects) != 5 {
+			t.Fatalf("a restore lists %d effects: %v", len(cp.Effects), err)
+		}
+		if len(cp.Effects[1].Result) != 1_000_000 || cp.Effects[2].Result != nil || cp.Effects[2].ResultGone || !cp.Effects[4].ResultGone {
+			t.Error("a restore must include the short results, omit the chunked ones, and mark only the missing one")
 		}
 	})
 }

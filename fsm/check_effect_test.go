@@ -70,6 +70,9 @@ func (x *effectChecker) value(key, value []byte) error {
 	case key[9] == 'p':
 		id, _, _ := strings.Cut(string(key[10:]), "\x00")
 		x.pieces[number] = append(x.pieces[number], storedPiece{id, uint64(len(value))})
+	case key[9] == 'c': // the chunks arrive in order
+		id, _, _ := strings.Cut(string(key[10:]), "\x00")
+		x.rest[string(key[:9])+"r"+id] += string(value)
 	case key[9] == 'e':
 		e := &storedEffect{}
 		var policy byte

@@ -52,8 +52,11 @@ func parametersOf(t reflect.Type) parameters {
 			}
 		}
 		if kind, ok := field.Tag.Lookup("body"); ok {
-			p.body, p.raw, p.limit, p.isOptional = &field, kind == "bytes" || kind == "state", maxJSON, kind == "options"
-			if kind == "state" {
+			p.body, p.raw, p.limit, p.isOptional = &field, kind == "bytes" || kind == "result" || kind == "state", maxJSON, kind == "options"
+			switch kind {
+			case "result":
+				p.limit = hawser.MaxLongEffectResult
+			case "state":
 				p.limit = hawser.MaxStateSize
 			}
 		}

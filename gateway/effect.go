@@ -64,7 +64,7 @@ type finishRequest struct {
 	effectName
 	Failed string         `query:"failed" doc:"the reason for the failure; set it only if the effect certainly did not happen, and omit it on success"`
 	Key    idempotencyKey `header:"Idempotency-Key" doc:"the key that began the effect; with it, the outcome is recorded even after the claim has ended, unless the agent was claimed again"`
-	Result []byte         `body:"bytes" doc:"the result to record, up to 1,000,000 bytes"`
+	Result []byte         `body:"result" doc:"the result to record, up to 16 MiB; the response omits a result above 1 MiB"`
 }
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*jsonview.Effect, error) {
@@ -78,6 +78,9 @@ func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*jsonview
 		e, err = a.FailEffect(ctx, in.ID, in.Failed, options...)
 	} else {
 		e, err = a.FinishEffect(ctx, in.ID, in.Result, options...)
+	}
+	if len(e.Result) > maxJSON {
+		return new(jsonview.OfEffect(e)), err
 	}
 	return new(jsonview.OfEffectWithResult(e)), err
 }

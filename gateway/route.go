@@ -39,7 +39,8 @@ type route struct {
 //
 //	path, query, header  the parameter of that name
 //	body                 "json" for an object that must set something, "options" for an object that
-//	                     may be missing, "bytes" for up to 1 MiB, "state" for a state
+//	                     may be missing, "bytes" for up to 1 MiB, "result" for an effect's result,
+//	                     "state" for a state
 //	required             the parameter or key must be present, because its zero value has a meaning
 //	exact                the key holds a name; see package strictjson
 //	doc, enum            for openapi.json

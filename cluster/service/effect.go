@@ -45,7 +45,7 @@ func (s *Service) BeginEffect(ctx context.Context, r *hawserv1.BeginEffectReques
 	}
 	c.Nonce = hawser.Nonce(r.GetNonce())
 	return execute(ctx, s, r, op, key.String(), c, func(h *hawserv1.Header, res fsm.Result) *hawserv1.BeginEffectResponse {
-		return &hawserv1.BeginEffectResponse{Header: h, Effect: wire.EffectToProto(*res.Effect), Run: res.Begun}
+		return &hawserv1.BeginEffectResponse{Header: h, Effect: wire.EffectWithResultToProto(*res.Effect), Run: res.Begun}
 	})
 }
 
@@ -61,12 +61,12 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 	}
 	const op = "finish effect"
 	key := effectKey{agent, c.End.ID}
+	if err := s.checkPieceLevel(ctx, key, c.Piece); err != nil {
+		return nil, err
+	}
 	return routeCommand(ctx, s, command[*hawserv1.FinishEffectResponse]{
 		request: r, op: op, key: key.String(), Command: c,
 		older: func() (fsm.Command, error) {
-			if c.Piece != nil {
-				return nil, tooLarge(op, key, "the result has %d bytes, the limit is %d until all nodes are upgraded", c.Piece.Size, hawser.MaxEffectResult)
-			}
 			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // fall back to the older command, which has no nonce and requires a live claim
 		},
 		answer: func(h *hawserv1.Header, res fsm.Result) *hawserv1.FinishEffectResponse {
@@ -77,6 +77,23 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 			return &hawserv1.FinishEffectResponse{Header: h, Effect: e}
 		},
 	})
+}
+
+// checkPieceLevel refuses a piece of a result that is too large for the cluster's feature level. piece
+// may be nil.
+func (s *Service) checkPieceLevel(ctx context.Context, key effectKey, piece *effect.Piece) error {
+	if piece == nil {
+		return nil
+	}
+	b, err := s.open()
+	if err != nil || b.Machine.Info().Level >= piece.Level() {
+		return err
+	}
+	// This node may not have applied the entry that raised the level.
+	if err := b.Reads.Wait(ctx); err != nil || b.Machine.Info().Level >= piece.Level() {
+		return err
+	}
+	return tooLarge("finish effect", key, "a result of %d bytes needs feature level %d; upgrade all nodes, and finish the upgrade", piece.Size, piece.Level())
 }
 
 // finishCommand validates r and returns its command.
@@ -180,8 +197,8 @@ func (s *Service) ShowEffect(ctx context.Context, r *hawserv1.ShowEffectRequest)
 		return nil, err
 	}
 	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ShowEffectResponse, error) {
-		e, err := q.Journals().Effect(agent, r.GetId())
-		return &hawserv1.ShowEffectResponse{Header: q.header, Effect: wire.EffectToProto(e)}, err
+		e, err := q.Journals().EffectFrom(agent, r.GetId(), r.GetResultOffset())
+		return &hawserv1.ShowEffectResponse{Header: q.header, Effect: wire.EffectWithResultToProto(e)}, err
 	})
 }
 

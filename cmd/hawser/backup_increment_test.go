@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
@@ -129,6 +131,31 @@ func TestIncrements_Commands(t *testing.T) {
 	c.fails([]string{"snapshot", "verify", c.files[1]}, "provide key")
 	c.env["HAWSER_ENDPOINTS"] = c.cluster.Endpoint(0)
 	c.fails([]string{"backup", "now", "--incremental"}, "provide key")
+}
+
+// Claim: the largest result of an effect survives an increment, a partial restore and a full restore.
+func TestIncrements_LargestEffectResult(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	result := strings.Repeat("rope ", hawser.MaxLongEffectResult/5) + "."
+	_, err := c.cluster.Client().Agent("crew/a").Effect(t.Context(), "read", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
+		return []byte(result), nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := func(agent string) {
+		t.Helper()
+		if got := c.run("effect", "run", agent, "read", "--", "false"); got != result {
+			t.Errorf("%s has a wrong result of %d bytes", agent, len(got))
+		}
+	}
+	c.run("backup", "now", "--incremental")
+	c.run("snapshot", "restore", c.dir, "--agent", "crew/a", "--as", "copy")
+	check("copy")
+	c.useNewCluster()
+	c.run("snapshot", "restore", c.dir)
+	check("crew/a")
 }
 
 // Claim: a command names a damaged or missing increment, and the last good backup. The next increment

@@ -6,6 +6,7 @@ package main
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -136,9 +137,9 @@ func TestProcesses_EffectRun(t *testing.T) {
 		t.Errorf("after it was resolved it was called %d times, want 2", times)
 	}
 
-	// Output that is too long to record is still printed, and the command does not run again.
-	flood := []string{"effect", "run", "buyer", "flood", "--on-unknown", "retry", "--", "head", "-c", "1000001", "/dev/zero"}
-	if got := f.Want(t, 0, "", flood...); len(got.Stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.Stderr, "is not stored") {
+	// Output that is too long to record is still printed. The command fails, and does not run again.
+	flood := []string{"effect", "run", "buyer", "flood", "--on-unknown", "retry", "--", "head", "-c", fmt.Sprint(hawser.MaxLongEffectResult + 1), "/dev/zero"}
+	if got := f.Want(t, cmdutil.ExitConflict, "", flood...); len(got.Stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.Stderr, "the result exceeds") {
 		t.Errorf("%d bytes, and %q", len(got.Stdout), got.Stderr)
 	}
 	if got := f.Want(t, cmdutil.ExitConflict, "", flood...); got.Stdout != "" || !strings.Contains(got.Stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {

@@ -45,7 +45,7 @@ func TestOperations_TimeInAGap(t *testing.T) {
 // pending message could get the result of an archived one.
 func TestOperations_RestoredJournal(t *testing.T) {
 	withScene(t, func(s *scene) {
-		ctx, long := s.t.Context(), bytes.Repeat([]byte("0123456789"), hawser.MaxLongEffectResult/10)
+		ctx, long := s.t.Context(), bytes.Repeat([]byte("0123456789"), 150_000)
 		open, _, err := s.agent().BeginEffect(ctx, "open", hawser.OnUnknownAsk)
 		sure(open, err)
 		for n := range 300 {

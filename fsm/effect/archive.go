@@ -5,7 +5,6 @@ package effect
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -323,17 +322,13 @@ func (c Journals) continueResult(j *journalRecord, e *effectRecord, item *snapsh
 	switch {
 	case c.State.Level < table.Level3:
 		return fmt.Errorf("effect %q has a longer result than it can have before all nodes are upgraded", item.ID), nil
-	case e == nil || e.sequence != item.Sequence || e.sequence+1 != j.next || e.size == 0 || e.size+uint64(len(item.Result)) > maxLongResult:
+	case e == nil || e.sequence != item.Sequence || e.sequence+1 != j.next || e.size == 0 || e.size+uint64(len(item.Result)) > c.maxResult():
 		return fmt.Errorf("a piece of the result of effect %q is out of order, or one too many", item.ID), nil
 	}
-	result, err := c.result(item.Journal, item.ID, e)
-	if err != nil {
+	if err := c.appendResult(item.Journal, item.ID, e, item.Result); err != nil {
 		return nil, err
 	}
-	result = slices.Concat(result, item.Result)
-	e.size, e.digest = uint64(len(result)), sha256.Sum256(result)
 	j.bytes += uint64(len(item.Result))
-	c.Put(effectKey(item.Journal, journalResult, item.ID), result)
 	c.Put(effectKey(item.Journal, journalEffect, item.ID), table.Encode(nil, e))
 	c.putJournal(item.Journal, j)
 	return nil, nil

@@ -24,6 +24,9 @@
 // From [table.Level10] on, a resolution can name its attempt, so that a late request cannot resolve
 // the next attempt.
 //
+// From [table.Level11] on, a result may exceed the size of a response, and is then stored and read in
+// chunks (result.go).
+//
 // From [table.Level11] on, a cluster that replaces another cluster inherits its idempotency keys
 // ([table.State.KeyOrigin]).
 package effect

@@ -85,10 +85,14 @@ func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []
 			return err
 		}
 	}
-	if e.size = uint64(len(result)); e.size > 0 {
-		f.c.PutListed(effectKey(j.number, journalResult, id), result)
+	e.size = uint64(len(result))
+	if isChunked(e.size) {
+		e.digest = hawser.Hash{}
+	}
+	if e.size > 0 {
+		f.c.putResult(j.number, id, result)
 	} else if before != nil && before.size > 0 {
-		f.c.Drop(effectKey(j.number, journalResult, id))
+		f.c.dropResult(j.number, id, before.size)
 	}
 	if j.bytes += e.size; !e.state.Finished() {
 		j.open++
@@ -229,7 +233,7 @@ func (f *Effects) ended(id string, d outcome, epoch uint64) {
 	f.event(hawser.EventEffectDone, id, d.version, "", reason, epoch)
 }
 
-// effectResult returns the result of a command about an effect that exists.
+// effectResult returns the result of a command about an effect that exists. It omits a chunked result.
 func (f *Effects) effectResult(id string) (table.Result, error) {
 	e, depth, err := f.c.find(f.links, id)
 	if err != nil {
@@ -239,7 +243,7 @@ func (f *Effects) effectResult(id string) (table.Result, error) {
 		return table.Result{}, table.Damaged("effect "+id, table.ErrMalformed)
 	}
 	info := e.info(f.a.ID, id, depth > 0)
-	if info.Result, err = f.c.result(f.links[depth].number, id, e); err != nil {
+	if info.Result, err = f.c.inlineResult(f.links[depth].number, id, e); err != nil {
 		return table.Result{}, err
 	}
 	res := f.c.Result()

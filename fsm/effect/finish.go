@@ -79,7 +79,7 @@ func (e *EffectEnd) Fields(f *table.Fields) {
 // effect was begun, retry, fence, and that it has no other outcome.
 func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
-	if refusal := q.check(); refusal != nil {
+	if refusal := q.check(c.State.Level); refusal != nil {
 		return c.Refuse(refusal)
 	}
 	if q.Generation != 0 && q.Generation != c.State.Generation {
@@ -101,7 +101,11 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 	if q.Piece != nil {
 		d.whole = q.Piece.SHA256
 	}
-	if e != nil && c.repeats(d, e) {
+	isStored, err := of.hasChunkedResult(q.End.ID, q.Piece)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if isStored || (e != nil && c.repeats(d, e)) {
 		res, err := of.effectResult(q.End.ID)
 		res.Repeated = true
 		return res, err
@@ -121,13 +125,13 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 // check rejects a malformed command, which no correct node proposes.
-func (q *FinishEffect) check() error {
+func (q *FinishEffect) check(level uint32) error {
 	if !table.ValidAgent(q.Agent) {
 		return table.Invalid("finish effect", "invalid agent name")
 	}
 	end := q.End
 	if q.Piece != nil {
-		if !q.Piece.holds(end.Result) || end.Failed {
+		if !q.Piece.holds(end.Result) || end.Failed || q.Piece.Level() > level {
 			return table.Invalid("finish effect", "invalid piece of a result")
 		}
 		end.Result = nil

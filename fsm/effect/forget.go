@@ -73,8 +73,8 @@ func (c Journals) forget(j *journalLink, id string) error {
 		return err
 	}
 	j.count, j.bytes = j.count-1, j.bytes-e.size
-	for _, key := range [...][]byte{effectKey(j.number, journalEffect, id), effectKey(j.number, journalResult, id), e.indexKey(j.number)} {
-		c.Drop(key)
-	}
+	c.Drop(effectKey(j.number, journalEffect, id))
+	c.dropResult(j.number, id, e.size)
+	c.Drop(e.indexKey(j.number))
 	return nil
 }

@@ -169,7 +169,8 @@ type effectRecord struct {
 	finished       int64
 	reason         string
 	resolved       bool
-	// digest and size describe the result. The digest is notKept if the result was dropped.
+	// digest and size describe the result. The digest is notKept if the result was dropped, and zero
+	// if the result is chunked.
 	digest   hawser.Hash
 	size     uint64
 	revision uint64
@@ -232,9 +233,10 @@ func (e *effectRecord) info(agent hawser.AgentID, id string, inherited bool) haw
 const (
 	journalEffect = 'e' // an effect's record; the suffix is the effect's id
 	journalResult = 'r' // an effect's result; the suffix is the effect's id
+	journalChunk  = 'c' // a chunk of a result; the suffix is the effect's id, a zero byte and the chunk's index
 	journalOpen   = 'o' // the index of open effects; the suffix is the sequence number
 	journalEnded  = 'd' // the index of finished effects; the suffix is the first version that could include the outcome, and then the effect's sequence number
-	journalPieces = 'p' // the pieces of an effect's result that has not fully arrived; the suffix is the effect's id, a zero byte and the result's digest
+	journalPieces = 'p' // the pieces of an effect's result that has not fully arrived; the suffix is the effect's id, a zero byte and the result's digest, and for a chunked result the offset of the piece's end
 )
 
 func journalKey(journal uint64) []byte {
@@ -293,18 +295,6 @@ func (c Journals) indexed(journal uint64, id string) (*effectRecord, error) {
 		err = table.Damaged("effect "+id, table.ErrMalformed)
 	}
 	return e, err
-}
-
-// result returns the result of an effect of a journal.
-func (c Journals) result(journal uint64, id string, e *effectRecord) ([]byte, error) {
-	if e.size == 0 || e.isGone() {
-		return nil, nil
-	}
-	result, err := c.Get(effectKey(journal, journalResult, id))
-	if err == nil && uint64(len(result)) != e.size {
-		err = table.Damaged("result of effect "+id, table.ErrMalformed)
-	}
-	return result, err
 }
 
 // journalLink is one effect journal that an agent reads: its own, or an inherited one. The field

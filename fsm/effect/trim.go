@@ -119,8 +119,8 @@ func (f *Effects) dropResults(j *journalLink) error {
 			return true, err
 		}
 		j.bytes -= e.size
+		f.c.dropResult(j.number, id, e.size)
 		e.size, e.digest = 0, notKept
-		f.c.Drop(effectKey(j.number, journalResult, id))
 		f.c.PutListed(effectKey(j.number, journalEffect, id), table.Encode(nil, e))
 		return true, nil
 	})

@@ -99,6 +99,22 @@ func (c Journals) eachAsking(journal uint64, yield func(id string, e *effectReco
 // Effect describes an agent's effect, with its result. The error matches hawser.ErrNotFound if the
 // effect was never begun or was forgotten.
 func (c Journals) Effect(agent hawser.AgentID, id string) (hawser.Effect, error) {
+	return c.describe(agent, id, c.result)
+}
+
+// EffectFrom is like [Journals.Effect], but of a chunked result it returns only the piece that starts at
+// offset.
+func (c Journals) EffectFrom(agent hawser.AgentID, id string, offset uint64) (hawser.Effect, error) {
+	return c.describe(agent, id, func(journal uint64, id string, e *effectRecord) ([]byte, error) {
+		if isChunked(e.size) && offset < e.size {
+			return c.chunk(journal, id, e, offset)
+		}
+		return c.inlineResult(journal, id, e)
+	})
+}
+
+// describe returns an agent's effect, with the result that read returns.
+func (c Journals) describe(agent hawser.AgentID, id string, read func(journal uint64, id string, e *effectRecord) ([]byte, error)) (hawser.Effect, error) {
 	links, err := c.seenFrom(agent, 0)
 	if err != nil {
 		return hawser.Effect{}, err
@@ -114,7 +130,7 @@ func (c Journals) Effect(agent hawser.AgentID, id string) (hawser.Effect, error)
 		return hawser.Effect{}, unknownEffect("effect", agent, id)
 	}
 	info := e.info(agent, id, depth > 0)
-	info.Result, err = c.result(links[depth].number, id, e)
+	info.Result, err = read(links[depth].number, id, e)
 	return info, err
 }
 
@@ -165,9 +181,9 @@ func (c Journals) isVisible(nearer []journalLink, l journalLink, id string, sequ
 }
 
 // EffectsAt yields the effects that an instance needs when it restores a version: those that are
-// open or to be retried, and finished ones that the version does not reflect. Results are omitted
-// once their total size exceeds hawser.MaxEffectResults. It yields at most hawser.MaxEffects
-// effects, and omits those rolled back longest ago first.
+// open or to be retried, and finished ones that the version does not reflect. It omits chunked
+// results, and others once their total size exceeds hawser.MaxEffectResults. It yields at most
+// hawser.MaxEffects effects, and omits those rolled back longest ago first.
 func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(hawser.Effect) error) error {
 	links, err := c.seenFrom(agent, number)
 	if err != nil {
@@ -186,8 +202,11 @@ func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(haws
 				return err
 			}
 			info := e.info(agent, id, depth > 0)
-			if bytes -= info.ResultSize; bytes >= 0 {
-				if info.Result, err = c.result(l.number, id, e); err != nil {
+			if !isChunked(e.size) {
+				bytes -= info.ResultSize
+			}
+			if bytes >= 0 {
+				if info.Result, err = c.inlineResult(l.number, id, e); err != nil {
 					return err
 				}
 			}

@@ -114,6 +114,11 @@ func (r *RestoreJournal) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal := r.Check(); refusal != nil {
 		return c.Refuse(refusal)
 	}
+	for i := range r.Effects {
+		if r.Effects[i].Piece.Level() > c.State.Level {
+			return c.Refuse(table.Invalid("restore journal", "invalid piece of a result"))
+		}
+	}
 	if g := r.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.WrongGeneration("restore journal", r.Agent, g, c.State.Generation))
 	}

@@ -208,9 +208,9 @@ type FinishEffectRequest struct {
 	// The nonce with which the caller began the effect. With it, the outcome is accepted even after
 	// the caller's claim has ended, unless the agent was claimed again.
 	Nonce []byte `protobuf:"bytes,5,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Set if end.result is a piece of a result of up to 1,000,000 bytes. Send pieces of 256 KiB in
-	// order. The last piece may be shorter, and finishes the effect. A cluster that is not upgraded
-	// rejects the first piece as too large.
+	// Set if end.result is a piece of a result of up to 16 MiB, or 1,000,000 bytes below feature
+	// level 11. Send pieces of 256 KiB in order. The last piece may be shorter, and finishes the effect.
+	// A cluster that is not upgraded rejects the first piece as too large.
 	Piece         *EffectPiece `protobuf:"bytes,6,opt,name=piece,proto3" json:"piece,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -833,10 +833,13 @@ func (x *ListEffectsResponse) GetNextPageToken() string {
 }
 
 type ShowEffectRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Read          *ReadOptions           `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Id    string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Read  *ReadOptions           `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	// Where the returned piece starts, if the effect has result_in_pieces. The pieces belong together
+	// while the effect's revision and finished_at stay the same.
+	ResultOffset  uint64 `protobuf:"varint,4,opt,name=result_offset,json=resultOffset,proto3" json:"result_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -890,6 +893,13 @@ func (x *ShowEffectRequest) GetRead() *ReadOptions {
 		return x.Read
 	}
 	return nil
+}
+
+func (x *ShowEffectRequest) GetResultOffset() uint64 {
+	if x != nil {
+		return x.ResultOffset
+	}
+	return 0
 }
 
 type ShowEffectResponse struct {
@@ -1210,11 +1220,12 @@ const file_hawser_v1_effect_proto_rawDesc = "" +
 	"\x13ListEffectsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12+\n" +
 	"\aeffects\x18\x02 \x03(\v2\x11.hawser.v1.EffectR\aeffects\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"w\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x9c\x01\n" +
 	"\x11ShowEffectRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12*\n" +
-	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"j\n" +
+	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12#\n" +
+	"\rresult_offset\x18\x04 \x01(\x04R\fresultOffset\"j\n" +
 	"\x12ShowEffectResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12)\n" +
 	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect\"\xec\x01\n" +

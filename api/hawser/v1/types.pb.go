@@ -1457,9 +1457,12 @@ type Effect struct {
 	Inherited bool `protobuf:"varint,20,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	// Set if the effect is done but the journal lacks its result. result_size is then nonzero, so
 	// that clients without this field do not mistake the result for an empty one.
-	ResultGone    bool `protobuf:"varint,21,opt,name=result_gone,json=resultGone,proto3" json:"result_gone,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ResultGone bool `protobuf:"varint,21,opt,name=result_gone,json=resultGone,proto3" json:"result_gone,omitempty"`
+	// Set if result holds at most a piece of the result; read it with ShowEffectRequest.result_offset.
+	// result_gone is then set too, so that clients without this field do not use an incomplete result.
+	ResultInPieces bool `protobuf:"varint,22,opt,name=result_in_pieces,json=resultInPieces,proto3" json:"result_in_pieces,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Effect) Reset() {
@@ -1635,6 +1638,13 @@ func (x *Effect) GetInherited() bool {
 func (x *Effect) GetResultGone() bool {
 	if x != nil {
 		return x.ResultGone
+	}
+	return false
+}
+
+func (x *Effect) GetResultInPieces() bool {
+	if x != nil {
+		return x.ResultInPieces
 	}
 	return false
 }
@@ -1843,7 +1853,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\vholds_limit\x18\x16 \x01(\bR\n" +
 	"holdsLimitB\x11\n" +
 	"\x0f_expect_versionB\x0e\n" +
-	"\f_reason_codeJ\x04\b\x10\x10\x15\"\xa1\x05\n" +
+	"\f_reason_codeJ\x04\b\x10\x10\x15\"\xcb\x05\n" +
 	"\x06Effect\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12,\n" +
@@ -1869,7 +1879,8 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\brevision\x18\x13 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tinherited\x18\x14 \x01(\bR\tinherited\x12\x1f\n" +
 	"\vresult_gone\x18\x15 \x01(\bR\n" +
-	"resultGone\"c\n" +
+	"resultGone\x12(\n" +
+	"\x10result_in_pieces\x18\x16 \x01(\bR\x0eresultInPieces\"c\n" +
 	"\tEffectEnd\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x16\n" +

@@ -30,6 +30,17 @@ func EffectToProto(e hawser.Effect) *hawserv1.Effect {
 	return m
 }
 
+// EffectWithResultToProto is like [EffectToProto], for a response that promises the result. If e has
+// only a piece of it, the message says so.
+func EffectWithResultToProto(e hawser.Effect) *hawserv1.Effect {
+	m := EffectToProto(e)
+	if int64(len(e.Result)) < e.ResultSize {
+		m.ResultInPieces = true
+		m.ResultGone = true
+	}
+	return m
+}
+
 // EffectFromProto converts an effect in a response.
 func EffectFromProto(m *hawserv1.Effect) hawser.Effect {
 	e := hawser.Effect{
@@ -38,7 +49,8 @@ func EffectFromProto(m *hawserv1.Effect) hawser.Effect {
 		BegunAt: timeFromProto(m.GetBegunAt()), Version: m.GetVersion(), Reason: m.GetReason(), Resolved: m.GetResolved(), Result: m.GetResult(),
 		ResultSize: int64(m.GetResultSize()), Revision: hawser.Revision(m.GetRevision()), Inherited: m.GetInherited(),
 	}
-	if m.GetResultGone() || string(e.Result) == hawser.EffectResultNotKept { // older nodes return this placeholder instead of setting ResultGone
+	isGone := m.GetResultGone() || string(e.Result) == hawser.EffectResultNotKept // older nodes return this placeholder instead of setting ResultGone
+	if isGone && !m.GetResultInPieces() {
 		e.Result, e.ResultSize, e.ResultGone = nil, 0, true
 	}
 	if len(m.GetInput()) == len(e.Input) {

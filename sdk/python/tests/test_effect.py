@@ -9,6 +9,7 @@ import asyncio
 import concurrent.futures
 import decimal
 import json
+import random
 import threading
 from collections.abc import Callable, Generator, Iterator
 from typing import Any
@@ -87,7 +88,7 @@ def cycle() -> list[Any]:
     return items
 
 
-@pytest.mark.parametrize("make", [cycle, threading.Lock, lambda: "x" * 1_000_000])
+@pytest.mark.parametrize("make", [cycle, threading.Lock])
 def test_a_result_that_cannot_be_kept_is_returned_and_never_paid_again(
     agent: Agent, other: Agent, make: Callable[[], Any]
 ) -> None:
@@ -99,6 +100,23 @@ def test_a_result_that_cannot_be_kept_is_returned_and_never_paid_again(
     with pytest.raises(EffectResultGone, match="hawser effect resolve"):
         other.effect("pay", never, on_unknown="retry")
     assert show(agent, "pay")["result_gone"]
+
+
+def test_a_result_of_16_mib_is_kept(agent: Agent, other: Agent) -> None:
+    agent.save(0)
+    result = random.Random(1).randbytes(8 << 20).hex()[2:]  # two quotes complete 16 MiB
+    found = [agent.effect("read", lambda: result), other.effect("read", never)]
+    assert [text == result for text in found] == [True, True]
+
+
+def test_a_larger_result_fails_at_once_and_is_never_paid_again(agent: Agent, other: Agent) -> None:
+    agent.save(0)
+    with pytest.raises(EffectResultGone, match="has 16777217 bytes") as raised:
+        agent.effect("read", lambda: "x" * ((16 << 20) - 1), on_unknown="retry")
+    assert raised.errisinstance(TooLarge)
+    for handle in (agent, other):
+        with pytest.raises(EffectResultGone):
+            handle.effect("read", never, on_unknown="retry")
 
 
 def test_any_reason_of_a_call_that_did_not_happen_is_recorded(agent: Agent, other: Agent) -> None:

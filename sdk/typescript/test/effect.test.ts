@@ -49,10 +49,22 @@ test("a result that cannot be kept is returned and never paid again", async () =
   await hawser.agent("odd").save(0);
   const cycle: unknown[] = [];
   cycle.push(cycle);
-  for (const [id, result] of Object.entries({ cycle, function: { pay: never }, long: "é".repeat(600_000) })) {
+  for (const [id, result] of Object.entries({ cycle, function: { pay: never } })) {
     assert.equal(await hawser.agent("odd").effect(id, () => result), result);
     assert.equal(await hawser.agent("odd").effect(id, never, retry), result);
     await assert.rejects(other.agent("odd").effect(id, never, retry), { code: "effect_result_gone" });
+  }
+});
+
+test("a result of 16 MiB is kept, and a larger one fails at once", async () => {
+  await hawser.agent("large").save(0);
+  const result = "é".repeat((8 << 20) - 1); // two quotes complete 16 MiB
+  assert.ok((await hawser.agent("large").effect("fits", () => result)) === result);
+  assert.ok((await other.agent("large").effect("fits", never, retry)) === result);
+  const tooLarge = hawser.agent("large").effect("exceeds", () => `${result}.`, retry);
+  await assert.rejects(tooLarge, { code: "effect_result_gone", message: /has 16777217 bytes/ });
+  for (const client of [hawser, other]) {
+    await assert.rejects(client.agent("large").effect("exceeds", never, retry), { code: "effect_result_gone" });
   }
 });
 

@@ -32,7 +32,7 @@ const (
 func runCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "run a command that must not run twice, or print its recorded output", ArgsUsage: "AGENT EFFECT COMMAND [ARG...]",
-		Description: `Runs COMMAND and records its stdout, up to 1 MB, under the ID EFFECT. After COMMAND has
+		Description: `Runs COMMAND and records its stdout, up to 16 MiB, under the ID EFFECT. After COMMAND has
 exited with code 0, the same call prints the recorded output and runs nothing. This applies
 in any process, and after a rollback of the agent. If the output was too long, or has
 expired from the journal, the call runs nothing and fails (exit code 4). If the cluster is
@@ -132,10 +132,6 @@ func runRecorded(env *cmdutil.Env, c *cli.Context, path, key string) ([]byte, er
 	child.Stdin, child.Stdout, child.Stderr = env.Stdin, out, env.Stderr
 	child.Env = append(child.Environ(), cmdutil.EnvEffectKey+"="+key)
 	end := subprocess.Run(c.Context, env, child, noHold{}, subprocess.Timeouts{Grace: c.Duration(cmdutil.FlagGrace)})
-	if end == nil && len(out.text) > hawser.MaxLongEffectResult {
-		cmdutil.Notef(env.Stderr, "hawser: the output exceeds %d bytes and is not stored; the command will not run again\n", hawser.MaxLongEffectResult)
-		return []byte(hawser.EffectResultNotKept), nil
-	}
 	return out.text, end
 }
 

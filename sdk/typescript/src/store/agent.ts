@@ -571,10 +571,11 @@ export class Agent {
    * agent's journal has a result for `id`, it returns that result without calling. `key` is an
    * idempotency key for the called service.
    *
-   * Results are stored as JSON; `Set`, `Map` and `Uint8Array` are preserved. A result that is
-   * larger than 1 MB or cannot be stored is still returned, but other processes get the error
-   * `effect_result_gone`. If the cluster is unavailable, recording the result is retried for up to
-   * five minutes. `parse` converts the recorded result, both for the first call and for a replay.
+   * Results are stored as JSON; `Set`, `Map` and `Uint8Array` are preserved. A result of an
+   * unsupported type is still returned, but other processes get the error `effect_result_gone`. A
+   * result of more than 16 MiB throws that error at once. If the cluster is unavailable, recording the
+   * result is retried for up to five minutes.
+   * `parse` converts the recorded result, both for the first call and for a replay.
    */
   effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
   /**

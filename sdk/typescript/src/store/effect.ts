@@ -16,7 +16,7 @@ import { EffectStream } from "./turn-stream.js";
 
 /** How long to retry recording an outcome while the cluster is unavailable, in ms. */
 const recordTimeout = 300_000;
-const maxResult = 1_000_000;
+const maxResult = 16 << 20;
 const maxReason = 256;
 /** The marker that the journal stores in place of a result that cannot be kept. */
 const notKept = "hawser: this effect has happened, and its result is not kept";
@@ -204,27 +204,20 @@ class Attempt {
    * Returns the recorded result of an effect, or throws an error that explains why there is none.
    */
   #recall(effect: Effect): unknown {
-    const refuse = (code: string, detail: string, reason = "") =>
-      new HawserError({
-        code,
-        retry: "never",
-        reason,
-        detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}`,
-      });
     if (effect.result === notKept) {
       // The journal holds a placeholder for a result that could not be stored. Newer nodes return
       // an error in that case, but older nodes return the placeholder, so throw the same error
       // here.
-      throw refuse(
+      throw this.#error(
         "effect_result_gone",
         "was executed and will not run again, but its result could not be stored; continue without the result",
       );
     }
     if (effect.state === "done") return readResult(payloadOf(effect.result, effect.result_base64));
     if (effect.state === "failed")
-      throw refuse("effect_failed", `is recorded as failed and will not run again: ${effect.reason}`, effect.reason);
+      throw this.#error("effect_failed", `is recorded as failed and will not run again: ${effect.reason}`, effect.reason);
     const code = this.#options.onUnknown === "skip" ? "effect_skipped" : "effect_unknown";
-    const error = refuse(code, `began at ${effect.begun_at}, and its outcome is unknown`);
+    const error = this.#error(code, `began at ${effect.begun_at}, and its outcome is unknown`);
     if (code === "effect_unknown") unknownEffects.set(error, { agent: this.#agent, id: this.#id });
     throw error;
   }
@@ -253,7 +246,10 @@ class Attempt {
     }
   }
 
-  /** Sends the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept. */
+  /**
+   * Sends the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept. For one
+   * that is too long, this method then throws the error that later attempts get.
+   */
   async #finish(): Promise<void> {
     const { failed, text } = this.#receipt.outcome ?? {};
     const put = (body: string) =>
@@ -262,17 +258,31 @@ class Attempt {
         headers: this.#headers(),
         body,
       });
-    if (failed || (text !== undefined && text.length <= maxResult)) {
+    const size = text === undefined ? 0 : new TextEncoder().encode(text).length;
+    let remedy = `the limit is ${maxResult}; store it elsewhere and return its location`;
+    if (failed || (text !== undefined && size <= maxResult)) {
       try {
         await put(text ?? "");
         this.#receipt.stage = "nothing";
         return;
       } catch (error) {
-        if (!hasCode(error, "too_large")) throw error; // a node may still reject the result: it counts bytes, and has a lower limit before an upgrade
+        if (!hasCode(error, "too_large")) throw error; // a node has a lower limit before an upgrade
+        remedy = `the cluster refused it: ${(error as Error).message}`;
       }
     }
     await put(notKept);
-    this.#receipt.stage = "not kept";
+    this.#receipt.stage = text === undefined ? "not kept" : "nothing";
+    if (text === undefined) return;
+    throw this.#error("effect_result_gone", `was executed and will not run again, but its result has ${size} bytes, and ${remedy}`);
+  }
+
+  #error(code: string, detail: string, reason = ""): HawserError {
+    return new HawserError({
+      code,
+      retry: "never",
+      reason,
+      detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}`,
+    });
   }
 
   #headers(): Record<string, string> {

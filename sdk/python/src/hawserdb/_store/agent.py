@@ -905,9 +905,9 @@ class Agent:
         any process and after a rollback. It is kept as JSON: without ``as_``, a tuple comes back
         as a list, a date as a string, and a dataclass or a model as a dict, even from the first
         call. A result that plain JSON cannot hold, such as a ``Decimal``, a set or bytes, keeps its
-        types. A result of more than 1 MB, or one that cannot be kept at all, is returned, and other
-        processes get :class:`EffectResultGone`. While the cluster is away, the result waits for up
-        to five minutes to be recorded.
+        types. A result of an unsupported type is returned, and other processes get
+        :class:`EffectResultGone`. A result of more than 16 MiB raises that error at once. While the
+        cluster is unavailable, the result waits for up to five minutes to be recorded.
 
         Args:
             id: The name of the effect within the agent. A repeated step must compute the same id.

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import inspect
 import logging
@@ -43,10 +42,14 @@ log = logging.getLogger("hawserdb")
 
 # Seconds for which recording an outcome is retried while the cluster is unavailable.
 RECORD_TIME = 300.0
-MAX_RESULT, MAX_REASON = 1_000_000, 256  # bytes
+MAX_RESULT, MAX_REASON = 16 << 20, 256  # bytes
 MOST_RESULT = MAX_RESULT  # deprecated alias
 # Recorded in place of a result.
 NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"
+
+
+class _ResultTooLarge(EffectResultGone, TooLarge):
+    """An effect has happened, and its result exceeds the journal's limit."""
 
 
 class NotCalled(Exception):
@@ -266,31 +269,32 @@ class _Effect:
     def _finish(self) -> None:
         """Send the outcome to the journal.
 
-        A result that is too long or has no JSON form is recorded as not kept.
+        A result that is too long or has no JSON form is recorded as not kept. For one that is too
+        long, this method then raises the error that later attempts get.
         """
         receipt = self._receipt
+        remedy = f"the limit is {MAX_RESULT}; store it elsewhere and return its location"
         if receipt.failed or (receipt.data is not None and len(receipt.data) <= MAX_RESULT):
-            with contextlib.suppress(TooLarge):  # nodes that are not upgraded have a lower limit
-                self._call(
-                    "PUT",
-                    {"failed": receipt.failed} if receipt.failed else {},
-                    {},
-                    body=receipt.data or b"",
-                )
+            query = {"failed": receipt.failed} if receipt.failed else {}
+            try:
+                self._call("PUT", query, {}, body=receipt.data or b"")
+            except TooLarge as error:  # nodes that are not upgraded have a lower limit
+                remedy = f"the cluster refused it: {error}"
+            else:
                 receipt.stage = Stage.NOTHING
                 return
         self._call("PUT", {}, {}, body=NOT_KEPT)
+        if receipt.data is not None:
+            receipt.stage = Stage.NOTHING
+            raise _ResultTooLarge(
+                f"{self._what} was executed and will not run again, "
+                f"but its result has {len(receipt.data)} bytes, and {remedy}"
+            )
         receipt.stage = Stage.NOT_KEPT
-        why = (
-            "is not JSON serializable"
-            if receipt.data is None
-            else f"is too large ({len(receipt.data)} bytes)"
-        )
         log.warning(
-            "the result of %s %s: "
+            "the result of %s is not JSON serializable: "
             "the effect is recorded without a result, so other processes cannot read it",
             self._what,
-            why,
         )
 
     def _call(
