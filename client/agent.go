@@ -33,6 +33,8 @@ type Agent struct {
 	token uint64
 	// isInherited is set if the handle was created with the value of HAWSER_AGENT.
 	isInherited bool
+	// isDue is set if the handle belongs to a [DueClaim], whose saves use up the wake time.
+	isDue bool
 
 	// sem is the handle's lock. Every call that changes pos holds it. It is a channel so that
 	// waiting can be canceled.
@@ -67,8 +69,9 @@ type position struct {
 	size int64
 	// pending is the last write whose outcome is unknown, or nil.
 	pending *hawser.RequestID
-	// schema is the schema of head.
+	// schema is the schema of head, and wake holds the labels of its wake time, or is nil.
 	schema string
+	wake   map[string]string
 	// hasState is set once the program has restored or saved through the handle, so that its next
 	// state may be based on an earlier one. Only the program's own restore or write then changes head.
 	hasState bool
@@ -157,7 +160,7 @@ func (a *Agent) adopt(ctx context.Context, v hawser.Version, generation hawser.G
 }
 
 func positionAt(v hawser.Version, generation hawser.Generation) position {
-	p := position{head: v.Number, seen: v.Number, generation: generation, size: v.Size, schema: v.Schema, hasState: true}
+	p := position{head: v.Number, seen: v.Number, generation: generation, size: v.Size, schema: v.Schema, wake: wakeOf(v.Labels), hasState: true}
 	if v.Resumes != 0 {
 		p.byTxns = v.Number - v.Resumes
 	} else if v.Txn == "" {

@@ -67,7 +67,6 @@ func (a *Agent) Append(ctx context.Context, state Appended, opts ...SaveOption) 
 			return hawser.Version{}, err
 		}
 		v := wire.VersionFromProto(resp.GetVersion())
-		a.warnOfSave(a.position(), &o)
 		a.adopt(ctx, v, hawser.Generation(resp.GetHeader().GetGeneration()))
 		return v, nil
 	})

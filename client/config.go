@@ -75,9 +75,9 @@ type Config struct {
 	Token string
 	// Files names the files that hold certificates and the token.
 	Files Files
-	// Logger receives retried failures at debug level, errors from a [Participant]'s functions and
-	// saves that drop a schema as warnings, and endpoints that belong to another cluster
-	// as errors. Default: warnings and errors go to slog.Default().
+	// Logger receives retried failures at debug level, errors from a [Participant]'s functions as
+	// warnings, and endpoints that belong to another cluster as errors.
+	// Default: warnings and errors go to slog.Default().
 	Logger *slog.Logger
 	// OnCall, if set, is called after every call. Use it for metrics on retries, latency and cache
 	// hits. It may be called concurrently, and its run time adds to the latency of the call.

@@ -45,7 +45,7 @@ type Participant struct {
 	// called without a preceding Prepare. It may be nil.
 	Rollback func(ctx context.Context, id hawser.TxnID) error
 	// Schema and ContentType are recorded with the versions that transactions create, like the
-	// options [Schema] and [ContentType] of a save.
+	// options [Schema] and [ContentType] of a save. An empty Schema keeps the agent's schema.
 	Schema, ContentType string
 	// KeepPosition has no effect.
 	//
@@ -409,6 +409,7 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 		generation:    hawser.Generation(m.GetHeader().GetGeneration()),
 		askedRevision: m.GetHeader().GetRevision(),
 		headSchema:    m.GetHead().GetSchema(),
+		headWake:      wakeOf(m.GetHead().GetLabels()),
 		req: TxnRequest{
 			ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID),
 			Head: m.GetHead().GetNumber(), Attempt: t.Attempt, Agent: w.agent.id.Name,

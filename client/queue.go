@@ -188,8 +188,10 @@ func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.
 				Quarantined: m.Quarantined,
 			}
 			h.token = m.GetToken()
+			a := c.Agent(head.Agent.Name)
+			a.isDue = true
 			claims = append(claims, DueClaim{
-				Claim: c.Agent(head.Agent.Name).newClaim(h), Topic: m.GetTopic(), Reason: hawser.DueReason(m.GetReason()),
+				Claim: a.newClaim(h), Topic: m.GetTopic(), Reason: hawser.DueReason(m.GetReason()),
 				Time: resp.GetTime().AsTime(), Failures: int(m.GetFailures()), Checkpoint: c.checkpointOf(m, head, resp.GetHeader()),
 				HasTestClock: resp.GetHasTestClock(), Admission: hawser.Admission(m.GetAdmission()),
 			})
@@ -268,8 +270,8 @@ func (c *Client) Unserve(ctx context.Context, prefix string) error {
 
 // WakeAt makes the agent due at time t, in the queue with the given prefix. The zero time means now.
 // The prefix must be whole leading segments of the agent's name, or the save fails with
-// hawser.ErrInvalid. WakeAt sets the labels hawser.LabelQueue and hawser.LabelWake, so it applies
-// until the next save.
+// hawser.ErrInvalid. WakeAt sets the labels hawser.LabelQueue and hawser.LabelWake. See
+// [Agent.Save] for the saves that keep them.
 func WakeAt(queue string, t time.Time) SaveOption {
 	return saveOption(func(o *saveOptions) {
 		if normal, err := hawser.NewPrefix(queue); err == nil {

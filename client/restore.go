@@ -76,7 +76,8 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 			p = position{}
 		}
 		p.head, p.pending = 0, nil
-		p.hasState, p.schema = true, ""
+		p.hasState = true
+		p.schema, p.wake = "", nil
 		a.recordHead(ctx, p)
 	}
 	return cp, err

@@ -19,8 +19,9 @@ import (
 // Save stores state as the agent's next version, and returns that version. By default, it is
 // conditional on the head that the handle last restored or saved. Save does not retain state.
 //
-// The version inherits no schema, labels or wake time. If the handle's last version had a schema,
-// a save without [Schema] logs a warning, once per agent.
+// A save without [Schema] keeps the schema of the head that the handle last restored or saved. A save
+// without labels keeps the wake time, except under a [DueClaim]; Labels(nil) removes it. The version
+// inherits no other labels.
 //
 // Errors:
 //   - *hawser.ConflictError if the head has changed. The handle keeps its position; restore, then
@@ -61,13 +62,12 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	}
 	defer a.unlock()
 	a.fetchBase(ctx, &o, out)
-	before := a.position()
 	for {
 		v, err := a.write(ctx, hawser.RequestSave, &o.writeOptions, func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error) {
+			a.setMetadata(req, &o) // an earlier save may have moved the handle by now
 			return a.sendSave(ctx, out, req, id, repeat)
 		})
 		if err == nil {
-			a.warnOfSave(before, &o)
 			for _, q := range asked {
 				q.closeSessions()
 			}
@@ -128,14 +128,12 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 	if !o.force {
 		o.fence = a.fence(o.fence)
 	}
-	return &hawserv1.SaveRequest{
+	req := &hawserv1.SaveRequest{
 		Agent:       wire.AgentToProto(a.id),
 		Instance:    a.client.cfg.Instance,
-		Labels:      wire.GuardLabels(o.labels, o.tags),
 		Tags:        o.tags,
 		Restored:    o.restored,
 		ContentType: o.contentType,
-		Schema:      o.schema,
 		DerivedFrom: convert(o.derivedFrom, wire.RefToProto),
 		Fence:       o.fence,
 		Force:       o.force,
@@ -143,6 +141,8 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 		Emit:        o.emissions(a.id.Namespace),
 		Effects:     o.effects,
 	}
+	a.setMetadata(req, o)
+	return req
 }
 
 // sendState sends the outgoing state under the given request ID, and retries if necessary.

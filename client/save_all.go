@@ -323,7 +323,6 @@ func (j *jointSave) adopt(ctx context.Context, resp *hawserv1.SaveAllResponse) (
 		}
 	}
 	for i, p := range j.parts {
-		p.agent.warnOfSave(p.agent.position(), &p.o)
 		p.agent.saved(ctx, p.out, versions[i], resp.GetHeader(), resp.GetSaves()[i].GetChain())
 	}
 	return versions, nil

@@ -5,8 +5,10 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"strconv"
 
 	"github.com/hawserdb/hawser"
@@ -97,6 +99,8 @@ type ballot struct {
 	askedRevision uint64
 	// headSchema is the schema of the agent's newest version at that revision.
 	headSchema string
+	// headWake holds the labels of that version's wake time, or is nil.
+	headWake map[string]string
 	// prepared is set once Prepare has succeeded.
 	prepared bool
 	// attempt is TxnInfo.Attempt.
@@ -183,11 +187,17 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	}
 	a := b.w.agent
 	p := b.w.participant
-	o := &saveOptions{fence: b.w.fence, schema: p.Schema, contentType: p.ContentType}
+	o := &saveOptions{fence: b.w.fence, schema: p.Schema, hasSchema: true, contentType: p.ContentType, labels: map[string]string{}}
 	at := a.position()
 	isAtHead := at.head == b.req.Head || at.seen == b.req.Head
 	if b.w.fence != 0 && isAtHead {
-		o.labels = map[string]string{labelLastSave: strconv.FormatUint(at.lastSave(), 10)}
+		o.labels[labelLastSave] = strconv.FormatUint(at.lastSave(), 10)
+	}
+	if !stepping.AppliesCommits(ctx, a.id) { // a runner sets the schema and the wake time itself
+		o.schema = cmp.Or(o.schema, b.headSchema)
+		if !a.isDue {
+			maps.Copy(o.labels, b.headWake)
+		}
 	}
 	if b.w.served != nil {
 		o.labels = labelOption(b.w.served.Labels()).add(o.labels)
@@ -225,9 +235,6 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	}
 	b.w.staged.at.chain = wire.ChainFromProto(resp.GetChain())
 	b.w.staged.answered = true
-	if b.headSchema != "" && p.Schema == "" && !stepping.AppliesCommits(ctx, a.id) {
-		a.warnOnce(schemaDroppedByVote, head)
-	}
 	return nil
 }
 

@@ -19,17 +19,18 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
 	// labelUnfinished marks a version that was saved in the middle of a step. Such a version has the
 	// wake time 0, so that the step is repeated after a failure even if the inbox is empty. The label
 	// holds the real wake time, or noWake. The Python and TypeScript packages use the same format.
-	labelUnfinished = "hawser.unfinished"
+	labelUnfinished = wire.LabelUnfinished
 	noWake          = "none"
 	// labelUnfinishedMessage marks an unfinished step that a message has caused. The step is repeated
 	// before the wake time is handled.
-	labelUnfinishedMessage = "hawser.unfinished-message"
+	labelUnfinishedMessage = wire.LabelUnfinishedMessage
 	// inboxPage is the max number of messages that [Serve] reads from an agent's inbox at once.
 	inboxPage = 100
 )

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -94,16 +95,16 @@ func (a *account) transact(payload string) {
 	time.Sleep(time.Second)
 }
 
-// check compares the balance, and expects one warning with the given text, or none if it is empty.
-func (a *account) check(credits int, warning string) {
+// check compares the balance, and expects no warning.
+func (a *account) check(credits int) {
 	a.t.Helper()
 	if got, err := client.RestoreJSON[int](a.t.Context(), a.client.Agent("bob")); got != credits {
 		a.t.Errorf("got %d credits (%v), want %d", got, err, credits)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.warnings) != min(len(warning), 1) || !strings.Contains(strings.Join(a.warnings, ""), warning) {
-		a.t.Errorf("got the warnings %q, want %q", a.warnings, warning)
+	if len(a.warnings) > 0 {
+		a.t.Errorf("got the warnings %q, want none", a.warnings)
 	}
 }
 
@@ -126,7 +127,7 @@ func TestHandle_SaveConflictsWithATransaction(t *testing.T) {
 				}
 				a.must(a.handle.Restore(t.Context()))
 				a.must(client.SaveJSON(t.Context(), a.handle, 131))
-				a.check(131, "")
+				a.check(131)
 			})
 		})
 	}
@@ -151,7 +152,7 @@ func TestHandle_CallbacksHideNoTransaction(t *testing.T) {
 			if _, err := client.SaveJSON(t.Context(), a.handle, 101); !errors.Is(err, hawser.ErrConflict) {
 				t.Errorf("%+v: got %v, want a conflict", c, err)
 			}
-			a.check(130, "")
+			a.check(130)
 		})
 	}
 }
@@ -167,7 +168,7 @@ func TestHandle_CallbackSavesAfterItsRestore(t *testing.T) {
 			return nil, err
 		}})
 		a.transact("yes")
-		a.check(130, "")
+		a.check(130)
 	})
 }
 
@@ -178,7 +179,7 @@ func TestHandle_ExpectsTheVersionOfACommit(t *testing.T) {
 		a.transact("yes")
 		a.must(client.SaveJSON(t.Context(), a.handle, 131, client.ExpectVersion(aged.Version(2))))
 		a.must(client.SaveJSON(t.Context(), a.handle, 132))
-		a.check(132, "")
+		a.check(132)
 	})
 }
 
@@ -194,7 +195,7 @@ func TestHandle_RunIsSilent(t *testing.T) {
 			*turn.State++
 			return agent.Done
 		}))
-		a.check(131, "")
+		a.check(131)
 	})
 }
 
@@ -239,43 +240,109 @@ func TestHandle_SaveConflictsAfterAClaim(t *testing.T) {
 				if err := a.play(script); !errors.Is(err, hawser.ErrConflict) {
 					t.Errorf("got %v, want a conflict", err)
 				}
-				a.check(130, "")
+				a.check(130)
 			})
 		})
 	}
 }
 
-// Claim: a save under a claim succeeds if the handle is current or has no state. It warns only if it
-// drops a schema.
+// Claim: a save under a claim succeeds if the handle is current or has no state. It keeps a schema that
+// the handle has restored.
 func TestHandle_SavesAfterAClaim(t *testing.T) {
-	for script, warning := range map[string]string{
-		"load other claim load save":        "",
-		"load other claim overwrite":        "",
-		"load claim save":                   "",
-		"other claim save":                  "",
-		"claim release other claim save":    "",
-		"claim save release claim save":     "",
-		"load other-delete claim miss save": "",
-		"schema load claim save":            "client.Schema",
-		"schema claim load save-all":        "client.Schema",
-		"schema claim load save-no-schema":  "",
+	for script, schema := range map[string]string{
+		"load other claim load save":               "",
+		"load other claim overwrite":               "",
+		"load claim save":                          "",
+		"other claim save":                         "",
+		"claim release other claim save":           "",
+		"claim save release claim save":            "",
+		"schema load other-delete claim miss save": "",
+		"schema claim save":                        "",
+		"schema load claim save save":              "cents",
+		"schema claim load save-all":               "cents",
+		"schema claim load save-no-schema save":    "",
 	} {
 		t.Run(script, func(t *testing.T) {
-			withAccount(t, func(_ *testing.T, a *account) {
+			withAccount(t, func(t *testing.T, a *account) {
 				a.must(nil, a.play(script))
-				a.check(1, warning)
+				a.check(1)
+				if got := a.head().Schema; got != schema {
+					t.Errorf("got the schema %q, want %q", got, schema)
+				}
 			})
 		})
 	}
 }
 
-// Claim: a vote that drops the schema warns.
-func TestHandle_WarnsOfAVoteWithoutTheSchema(t *testing.T) {
-	withAccount(t, func(_ *testing.T, a *account) {
+func (a *account) head() hawser.Version {
+	a.t.Helper()
+	v, err := a.handle.ShowVersion(a.t.Context(), 0)
+	a.must(v, err)
+	return v
+}
+
+// Claim: a program's save or vote keeps the wake time and no other label. A save with labels, a save under
+// a claim from the queue, and a save of Run remove the wake time.
+func TestHandle_KeepsTheWakeTime(t *testing.T) {
+	play := func(script string) func(*account) { return func(a *account) { a.must(nil, a.play(script)) } }
+	for name, tt := range map[string]struct {
+		save   func(a *account)
+		isKept bool
+	}{
+		"save":           {play("load claim save save"), true},
+		"save all":       {play("claim load save-all"), true},
+		"without a load": {play("claim save"), true},
+		"vote": {func(a *account) {
+			a.participate(client.Participant{Prepare: a.deposit})
+			a.transact("yes")
+		}, true},
+		"empty labels": {func(a *account) {
+			a.must(a.handle.Restore(a.t.Context()))
+			a.must(a.handle.Save(a.t.Context(), nil, client.Labels(nil)))
+		}, false},
+		"due claim": {func(a *account) {
+			due, err := a.client.ClaimDue(a.t.Context(), client.DueRequest{Prefix: "bob", Topics: []client.Topic{{Name: "mail", Max: 1}}, Max: 1, TTL: time.Minute, Wait: time.Minute})
+			a.must(due, err)
+			a.must(due[0].Save(a.t.Context(), nil))
+		}, false},
+		"run": {func(a *account) {
+			ctx, stop := context.WithCancel(a.t.Context())
+			defer stop()
+			_ = agent.Run(ctx, a.client, agent.Config[int]{Name: "bob"}, func(ctx context.Context, t *agent.Turn[int]) error {
+				defer stop()
+				*t.State++
+				_, err := t.Save(ctx)
+				return err
+			})
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withAccount(t, func(t *testing.T, a *account) {
+				a.overwrite(100, client.WakeAt("bob", time.Time{}), client.Label(hawser.LabelTopic, "mail"), client.Label("step", "1"))
+				want := a.head().Labels
+				delete(want, "step")
+				if !tt.isKept {
+					clear(want)
+				}
+				tt.save(a)
+				if got := a.head().Labels; !maps.Equal(got, want) {
+					t.Errorf("got the labels %v, want %v", got, want)
+				}
+			})
+		})
+	}
+}
+
+// Claim: the vote of a participant without a schema keeps the agent's schema.
+func TestHandle_VoteKeepsTheSchema(t *testing.T) {
+	withAccount(t, func(t *testing.T, a *account) {
 		a.overwrite(100, client.Schema("cents"))
 		a.participate(client.Participant{Prepare: a.deposit})
 		a.transact("yes")
-		a.check(130, "Participant.Schema")
+		a.check(130)
+		if got := a.head().Schema; got != "cents" {
+			t.Errorf("got the schema %q, want cents", got)
+		}
 	})
 }
 
@@ -309,6 +376,6 @@ func TestParticipate_VotesInTheNextAttempt(t *testing.T) {
 		}
 		txn.Timeout = time.Minute
 		a.must(a.client.Transact(t.Context(), txn))
-		a.check(130, "")
+		a.check(130)
 	})
 }

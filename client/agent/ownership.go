@@ -473,7 +473,10 @@ func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(
 func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
 	defer t.tracker.endSave()
-	common := []client.SaveOption{client.Schema(t.cfg.Schema), client.ContentType(t.cfg.Codec.ContentType()), link.Of(t.client).ShareState()}
+	common := []client.SaveOption{
+		client.Schema(t.cfg.Schema), client.ContentType(t.cfg.Codec.ContentType()), link.Of(t.client).ShareState(),
+		client.Labels(nil), // the version has only the labels of the attempt, and inherits no wake time
+	}
 	if t.served != nil {
 		ctx = wire.WithoutInboxWait(ctx)
 	}

@@ -16,15 +16,8 @@ import pytest
 from hawserdb import Agent, AsyncHawser, Conflict, Done, Turn, TxnRequest, testing
 from hawserdb._agents.changed_fields import ChangedFields
 from hawserdb._agents.parts import path_of
-from hawserdb._store.hazards import SCHEMA_DROPPED
 
 LONG = 120  # seconds; a timeout that must not expire on a busy machine
-Logged = Callable[[], list[str]]
-
-
-@pytest.fixture
-def logged(caplog: pytest.LogCaptureFixture) -> Logged:
-    return lambda: [SCHEMA_DROPPED for line in caplog.messages if SCHEMA_DROPPED in line]
 
 
 @pytest.mark.parametrize("exists", [False, True])
@@ -81,12 +74,40 @@ def test_a_stale_async_save_conflicts(hawser: testing.Server, agent: Agent) -> N
         asyncio.run(repair())
 
 
-def test_a_dropped_schema_warns_once(hawser: testing.Server, agent: Agent, logged: Logged) -> None:
-    for schema, expected in (("", []), (None, [SCHEMA_DROPPED]), (None, [SCHEMA_DROPPED])):
-        agent.save(1, schema="cents", overwrite=True)
-        other = hawser.agent(agent.name)
-        assert other.save(other.load(), schema=schema).schema == ""
-        assert logged() == expected
+@pytest.mark.parametrize("way", ["save", "save_all", "claim", "send"])
+def test_a_save_keeps_the_schema_and_the_wake_time(
+    hawser: testing.Server, agent: Agent, way: str
+) -> None:
+    wake = (agent.name, datetime.timedelta(days=1))
+    first = agent.save(1, schema="cents", wake=wake, labels={"step": "1", "hawser.topic": "a, b"})
+    other = hawser.agent(agent.name)
+    other.load()
+    for _ in range(2):
+        if way == "claim":
+            with other.claim(ttl=30) as own:
+                saved = own.save(2)
+        elif way == "save_all":
+            [saved] = hawser.save_all({other: 2})
+        else:
+            saved = other.save(2, send=[(agent.name, 0)] if way == "send" else [])
+        assert saved.schema == "cents"
+        assert saved.labels == {key: text for key, text in first.labels.items() if key != "step"}
+
+
+def test_a_save_can_remove_the_schema_and_the_wake_time(agent: Agent) -> None:
+    for labels in ({}, {"step": "2"}):
+        agent.save(1, schema="cents", wake=(agent.name, datetime.timedelta(days=1)))
+        saved = agent.save(2, schema="", labels=labels)
+        assert (saved.schema, saved.labels) == ("", labels)
+
+
+def test_a_claim_without_a_load_keeps_only_the_wake_time(
+    hawser: testing.Server, agent: Agent
+) -> None:
+    first = agent.save(1, schema="cents", wake=(agent.name, datetime.timedelta(days=1)))
+    with hawser.agent(agent.name).claim(ttl=30) as own:
+        saved = own.save(2)
+    assert (saved.schema, saved.labels) == ("", first.labels)
 
 
 def deposit(state: Any, request: TxnRequest) -> None:
@@ -125,9 +146,7 @@ def test_changed_fields(states: list[Any], now: Any, path: str | None) -> None:
     assert (None if keys is None else path_of(keys)) == path
 
 
-def test_a_block_changes_only_what_it_changed(
-    hawser: testing.Server, agent: Agent, logged: Logged
-) -> None:
+def test_a_block_changes_only_what_it_changed(hawser: testing.Server, agent: Agent) -> None:
     read, text = hawser.agent(agent.name + "/read"), hawser.agent(agent.name + "/text")
     wake = (agent.name, datetime.timedelta(days=1))
     before = {
@@ -143,7 +162,6 @@ def test_a_block_changes_only_what_it_changed(
         for field in ("schema", "labels", "content_type", "tags"):
             assert getattr(new, field) == getattr(old, field)
         assert (new.sha256 == old.sha256) == (handle is read)
-    assert logged() == []
 
 
 @pytest.mark.parametrize("interfere", [Agent.delete, lambda agent: agent.save(2)])

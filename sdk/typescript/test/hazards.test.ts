@@ -6,8 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, mock, test } from "node:test";
 import { ChangedFields } from "../src/agents/changed-fields.js";
-import { done, type Owned, type Step, type TxnRequest } from "../src/index.js";
-import { schemaDropped } from "../src/store/hazards.js";
+import { type Agent, done, type Owned, type Step, type TxnRequest } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 
 let hawser: Server;
@@ -19,7 +18,6 @@ after(() => hawser.stop());
 const warn = mock.method(console, "warn", () => {});
 beforeEach(() => warn.mock.resetCalls());
 const lines = () => warn.mock.calls.map((call) => String(call.arguments[0]));
-const logged = () => lines().flatMap((line) => [schemaDropped].filter((text) => line.includes(text)));
 const long = { timeout: 120_000, ttl: 30_000 }; // nothing may expire on a busy machine
 const saveElsewhere = (name: string) => hawser.agent(name).claim((own) => own.save(1), long);
 
@@ -62,13 +60,40 @@ test("a claim with a current state is silent", async () => {
   assert.deepEqual(lines(), []);
 });
 
-test("a dropped schema warns once", async () => {
-  for (const options of [{ schema: "" }, {}, {}]) {
-    await hawser.agent("price").save(1, { schema: "cents", overwrite: true });
-    const agent = hawser.agent("price");
-    assert.equal((await agent.save(await agent.load(), options)).schema, "");
-    assert.deepEqual(logged(), "schema" in options ? [] : [schemaDropped]);
+const wake = { queue: "price", at: 5e12 };
+
+test("a save keeps the schema and the wake time", async () => {
+  const saves = {
+    single: (agent: Agent) => agent.save(2),
+    batch: async (agent: Agent) => (await hawser.saveAll([[agent, 2]]))[0],
+    sending: (agent: Agent) => agent.save(2, { send: [[agent.name, "hello"]] }),
+    claim: (agent: Agent) => agent.claim((own) => own.save(2), long),
+  };
+  for (const [name, save] of Object.entries(saves)) {
+    const labels = { step: "1", "hawser.topic": "a, b" };
+    const { step: _, ...kept } = (await hawser.agent(`price/${name}`).save(1, { schema: "cents", wake, labels })).labels;
+    const agent = hawser.agent(`price/${name}`);
+    await agent.load();
+    for (let i = 0; i < 2; i++) {
+      const saved = await save(agent);
+      assert.deepEqual([saved?.schema, saved?.labels], ["cents", kept]);
+    }
   }
+});
+
+test("a save can remove the schema and the wake time", async () => {
+  const agent = hawser.agent("price/removed");
+  for (const labels of [{}, { step: "2" }]) {
+    await agent.save(1, { schema: "cents", wake });
+    const saved = await agent.save(2, { schema: "", labels });
+    assert.deepEqual([saved.schema, saved.labels], ["", labels]);
+  }
+});
+
+test("a claim without a load keeps only the wake time", async () => {
+  const first = await hawser.agent("price/blind").save(1, { schema: "cents", wake });
+  const saved = await hawser.agent("price/blind").claim((own) => own.save(2), long);
+  assert.deepEqual([saved.schema, saved.labels], ["", first.labels]);
 });
 
 type Wallet = { credits: number; seen: number };

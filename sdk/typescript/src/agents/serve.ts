@@ -196,11 +196,15 @@ class DueAgent extends Owned {
     }
   }
 
+  override keptWake(): undefined {
+    return undefined; // the step uses up the wake time
+  }
+
   override async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
     const { state, version, hold } = this.#grant;
     const isGranted = state && this.head === version.version && options.version === undefined && !options.labels;
     if (!isGranted || hex(await sha256(state)) !== version.sha256) return super.read(options);
-    this.setBase(this.head, hold.seen, state);
+    this.setBase(this.head, hold.seen, state, version.schema);
     return { data: state, type: version.content_type };
   }
 

@@ -546,7 +546,7 @@ export class Voter {
     if (head === own.head) return false;
     if (version?.txn !== turn.txn) throw new HawserError({ code: "ownership_lost", retry: "never", detail: overtaken(head) });
     own.byTxn = [head, own.lastSave];
-    own.setBase(head, answer.headers.get("Hawser-Seen"), voted.data);
+    own.setBase(head, answer.headers.get("Hawser-Seen"), voted.data, version.schema, version.labels);
     return true;
   }
 }

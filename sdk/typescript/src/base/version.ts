@@ -103,6 +103,11 @@ export interface Diff {
 
 export const finished = "hawser.finished"; // the label that marks an agent's final version, in all languages
 
+/** Returns the labels in a response's header `Hawser-Label`. */
+export function labelsIn(header: string | null): Record<string, string> {
+  return Object.fromEntries(header ? header.split(",").map((label) => label.trim().split("=").map(decodeURIComponent)) : []);
+}
+
 /** Returns labels as a header. */
 export function labelHeader(labels: Record<string, string> = {}): Record<string, string> {
   const all = Object.entries(labels).map((label) => label.map(encodeURIComponent).join("="));

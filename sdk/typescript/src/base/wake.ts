@@ -5,6 +5,7 @@
 
 import { invalid } from "./errors.js";
 import { normalize } from "./spelling.js";
+import { finished } from "./version.js";
 
 export const queueLabel = "hawser.queue";
 export const wakeLabel = "hawser.wake";
@@ -22,6 +23,26 @@ export function millis(time: Date | number): number {
   const ms = time?.valueOf();
   if (!Number.isFinite(ms)) throw invalid(`a wake time must be a valid date or a finite number of ms, not ${time}`);
   return Math.max(Math.ceil(ms), 0);
+}
+
+/** These labels determine when an agent is due, in which queue, and under which limit. */
+const schedule = new Set([
+  wakeLabel,
+  "hawser.unfinished",
+  "hawser.unfinished-message",
+  queueLabel,
+  "hawser.topic",
+  "hawser.listen",
+  "hawser.limit",
+  "hawser.concurrency",
+  "hawser.rate",
+  "hawser.limit-definition",
+]);
+
+/** Returns the labels with which a save keeps the wake time of a version, if it has one. */
+export function wakeOf(labels: Record<string, string> = {}): Record<string, string> | undefined {
+  if (!labels[wakeLabel] || labels[finished] || labels["hawser.lease"]) return undefined;
+  return Object.fromEntries(Object.entries(labels).filter(([key]) => schedule.has(key)));
 }
 
 /** Returns the prefix of a queue as the cluster stores it. */

@@ -24,7 +24,6 @@ import { encode, json } from "../codec/state.js";
 import { hold, LeaseKeeper, type Lock, type LockOptions } from "../leases/lease.js";
 import { Agent, type ReceiveOptions } from "../store/agent.js";
 import { loadAll, saveAll } from "../store/batch.js";
-import { warnOnce } from "../store/hazards.js";
 import { type Message, Sender } from "../store/message.js";
 import { type RetentionOptions, rulesOf } from "../store/retention.js";
 import { checkedTtl } from "../store/stream-reader.js";
@@ -210,13 +209,13 @@ export class Hawser {
     for (const agent of options.keys())
       if (!all.some(([saved]) => saved === agent))
         throw new TypeError("tagging must be pairs of a handle in states and its tags, such as [[agent, { tags }]]");
-    const hazards = all.flatMap(([agent]) => agent.hazards().map((hazard) => ({ agent, hazard })));
-    const versions = await saveAll(
+    return saveAll(
       this,
-      all.map(([agent, state]) => [agent, { ...encode(state), ...checkedTags(options.get(agent) ?? {}) }]),
+      all.map(([agent, state]) => {
+        const kept = { labels: agent.keptWake(), schema: agent.known.schema || undefined };
+        return [agent, { ...encode(state), ...kept, ...checkedTags(options.get(agent) ?? {}) }];
+      }),
     );
-    for (const { agent, hazard } of hazards) warnOnce(agent, hazard);
-    return versions;
   }
 
   /**

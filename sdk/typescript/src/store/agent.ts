@@ -4,8 +4,8 @@
 import { base64, hex, random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
 import { checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
-import { type AgentInfo, type Diff, labelFilter, labelHeader, lastSave, type Version } from "../base/version.js";
-import { type Wake, wakeLabels } from "../base/wake.js";
+import { type AgentInfo, type Diff, labelFilter, labelHeader, labelsIn, lastSave, type Version } from "../base/version.js";
+import { type Wake, wakeLabels, wakeOf } from "../base/wake.js";
 import { deltaType } from "../codec/delta.js";
 import type { IfChanged } from "../codec/recorded.js";
 import { cacheLimits, SaveCache } from "../codec/save-cache.js";
@@ -25,7 +25,6 @@ import {
   runOnce,
 } from "./effect.js";
 import type { StoreConnection } from "./handle.js";
-import { schemaDropped, warnOnce } from "./hazards.js";
 import { KnownVersion } from "./known-version.js";
 import { answers, Message } from "./message.js";
 import { warnAboutRemaining } from "./remaining.js";
@@ -33,11 +32,11 @@ import { type FollowStreamOptions, followStream, type StreamEvent, type StreamUR
 
 /** Options for `Agent.save`. */
 export interface SaveOptions extends TagOptions {
-  /** Labels by which `load` and `versions` can find the version. */
+  /** Labels by which `load` and `versions` can find the version. A save without them keeps the wake time, and `{}` removes it. */
   labels?: Record<string, string>;
   /**
-   * Identifies the format of the state, for later readers. It is not inherited: a save that omits it
-   * after a version with a schema logs a warning, once per agent.
+   * Identifies the format of the state, for later readers. Default: that of the version that the
+   * handle last loaded or saved. `""` removes it.
    */
   schema?: string;
   /** The content type of a binary state. Default: `application/octet-stream`. */
@@ -48,7 +47,7 @@ export interface SaveOptions extends TagOptions {
   consume?: Iterable<Message>;
   /** Messages to send atomically with the save, as pairs of recipient and payload. */
   send?: Iterable<readonly [agent: string, payload: unknown]>;
-  /** The time at which `Hawser.serve` runs a step of the agent. A later save replaces or removes it. */
+  /** The time at which `Hawser.serve` runs a step of the agent. A later save with `wake` or `labels` replaces it. */
   wake?: Wake;
 }
 
@@ -128,8 +127,8 @@ export class Agent {
   }
 
   /** @internal Sets the version that the next save is based on. */
-  setBase(head: number, seen?: string | null, state?: Encoded["data"], schema?: string): void {
-    this.known.record(head, seen ?? undefined, schema);
+  setBase(head: number, seen?: string | null, state?: Encoded["data"], schema?: string, labels?: Record<string, string>): void {
+    this.known.record(head, seen ?? undefined, schema, labels);
     this.keepBase(state);
     this.#head = head;
     this.#seen = seen ?? undefined;
@@ -154,23 +153,20 @@ export class Agent {
    * consumed and sent atomically with the save.
    */
   async save(state: unknown, options: SaveOptions = {}): Promise<Version> {
-    const { schema, contentType, overwrite, consume = [], send = [], wake } = options;
-    const labels = wake ? { ...options.labels, ...wakeLabels(this.name, wake) } : options.labels;
+    const { schema = this.known.schema, contentType, overwrite, consume = [], send = [], wake } = options;
+    const labels = wake ? { ...options.labels, ...wakeLabels(this.name, wake) } : (options.labels ?? this.keptWake());
     const encoded = this.cache.encode(state);
     if (contentType) encoded.type = contentType;
     const messages = {
       consume: Array.from(consume, (message) => message.number),
       send: Array.from(send, ([to, payload]): Sending => [to, encode(payload).data]),
     };
-    const hazards = this.hazards(options);
-    const version = await this.write({ ...encoded, labels, schema, ...messages, ...checkedTags(options) }, overwrite);
-    for (const hazard of hazards) warnOnce(this, hazard);
-    return version;
+    return this.write({ ...encoded, labels, schema, ...messages, ...checkedTags(options) }, overwrite);
   }
 
-  /** @internal Returns the warnings to log if the program's next save succeeds. */
-  hazards({ schema }: SaveOptions = {}): string[] {
-    return this.known.schema && schema === undefined ? [schemaDropped] : [];
+  /** @internal Returns the labels of a program's save that passes none. */
+  keptWake(): Record<string, string> | undefined {
+    return this.known.wake;
   }
 
   /** @internal Saves an encoded state. */
@@ -195,7 +191,7 @@ export class Agent {
           found && found.parent === lost?.parent && found.sha256 === lost.sha256 && found.instance === this.db.instance;
         if (isOwn) {
           this.#head = found.version;
-          this.known.record(found.version, this.#seen, found.schema);
+          this.known.record(found.version, this.#seen, found.schema, found.labels);
           const isSameState = found.sha256 === hex(digest);
           this.keepBase(isSameState ? data : undefined);
           if (isSameState && lost.what === what()) return found;
@@ -278,7 +274,7 @@ export class Agent {
 
   #recordVersion(answer: Answer, state?: Encoded["data"]): Version {
     const version = answer.json() as Version;
-    this.setBase(version.version, answer.headers.get("Hawser-Seen"), state, version.schema);
+    this.setBase(version.version, answer.headers.get("Hawser-Seen"), state, version.schema, version.labels);
     return version;
   }
 
@@ -327,12 +323,13 @@ export class Agent {
     const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
     if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
     const schema = answer.headers.get("Hawser-Schema") ?? "";
+    const stored = labelsIn(answer.headers.get("Hawser-Label"));
     // A rollback to a cut may have returned messages.
     if (isNewest && number !== this.#head && answer.headers.get("Hawser-Resumes")) this.#taken = 0;
-    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body, schema);
-    else if (number === this.#head) this.known.record(number, this.#seen, schema);
+    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body, schema, stored);
+    else if (number === this.#head) this.known.record(number, this.#seen, schema, stored);
     // A program may load through this handle, and save through its claim.
-    if (isNewest && this.#claim && this.#claim.head < number) this.#claim.setBase(number, this.#seen, undefined, schema);
+    if (isNewest && this.#claim && this.#claim.head < number) this.#claim.setBase(number, this.#seen, undefined, schema, stored);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
   }
 
@@ -670,6 +667,11 @@ export class Owned extends Agent {
    */
   progress(ms?: number): void {
     this.hold.progress(ms);
+  }
+
+  /** @internal */
+  override keptWake(): Record<string, string> | undefined {
+    return this.known.isEmpty ? wakeOf(this.hold.version?.labels) : this.known.wake;
   }
 
   /** @internal */

@@ -121,7 +121,7 @@ function encodePart(head: object, content: Bytes): Bytes[] {
 function recordVersions(answer: Answer, savings: [Handle, Saving][]): Version[] {
   const { versions } = answer.json() as { versions: (Version & { seen: string })[] };
   return versions.map(({ seen, ...version }, i) => {
-    savings[i]?.[0].setBase(version.version, seen, savings[i]?.[1].data, version.schema);
+    savings[i]?.[0].setBase(version.version, seen, savings[i]?.[1].data, version.schema, version.labels);
     return version;
   });
 }

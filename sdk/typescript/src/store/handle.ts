@@ -26,7 +26,7 @@ export interface Handle {
   readonly admit: Admit | undefined;
   fence(): Record<string, string>;
   condition(): object;
-  setBase(head: number, seen?: string | null, state?: Bytes, schema?: string): void;
+  setBase(head: number, seen?: string | null, state?: Bytes, schema?: string, labels?: Record<string, string>): void;
 }
 
 /** A handle to an agent that this process owns. */

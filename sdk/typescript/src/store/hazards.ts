@@ -1,13 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Warnings about saves that succeed, but may have lost data.
+// Warnings that a client logs once per agent.
 
 import type { Handle } from "./handle.js";
-
-export const schemaDropped =
-  "a save has dropped the schema of the previous version, so a migration may run again; " +
-  'pass schema to save(), or use transaction(), which keeps it; schema: "" removes it silently';
 
 const maxAgents = 100; // per client and hazard; further agents are not logged
 const warned = new WeakMap<object, Map<string, Set<string>>>();

@@ -810,7 +810,7 @@ class Runner(Generic[S]):
             own.head = newest.number
             restored = own.rollback(version.number)
             if version.schema == self._schema:  # otherwise a migration has changed the data
-                own._at(restored.number, own._seen, data, restored.schema)
+                own._at(restored.number, own._seen, data, restored.schema, restored.labels)
             return data
         raise Corrupt(f"agent {own.name!r} has no usable version; nothing was written") from bad
 

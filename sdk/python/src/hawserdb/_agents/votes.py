@@ -581,7 +581,8 @@ class Voter:
             raise OwnershipLost(f"version {newest.number} must be loaded first")
         own._by_txn = (newest.number, own._last_save)
         with own._known.unless_loaded():
-            own._at(newest.number, answer.headers["Hawser-Seen"], state)
+            seen = answer.headers["Hawser-Seen"]
+            own._at(newest.number, seen, state, newest.schema, newest.labels)
         return True
 
 

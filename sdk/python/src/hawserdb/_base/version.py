@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 FINISHED = "hawser.finished"  # the label that marks an agent's final version, in all languages
 # The label of a version that a transaction created. Its value is the newest version that no
@@ -114,6 +114,12 @@ class Version:
             order=found.get("order"),
             resumes=found.get("resumes", 0),
         )
+
+
+def labels_in(header: str) -> dict[str, str]:
+    """Return the labels in a response's header ``Hawser-Label``."""
+    pairs = (text.strip().partition("=") for text in header.split(",") if text)
+    return {unquote(key): unquote(value) for key, _, value in pairs}
 
 
 def is_finished(version: Version) -> bool:

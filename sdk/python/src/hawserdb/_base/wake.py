@@ -7,12 +7,26 @@ from __future__ import annotations
 
 import datetime
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from .errors import Invalid
 from .spelling import normalize
+from .version import FINISHED
 
 QUEUE, WAKE = "hawser.queue", "hawser.wake"
+# These labels determine when an agent is due, in which queue, and under which limit.
+_SCHEDULE = (
+    WAKE,
+    "hawser.unfinished",
+    "hawser.unfinished-message",
+    QUEUE,
+    "hawser.topic",
+    "hawser.listen",
+    "hawser.limit",
+    "hawser.concurrency",
+    "hawser.rate",
+    "hawser.limit-definition",
+)
 
 
 def finite_seconds(value: object, expected: str) -> float:
@@ -25,6 +39,13 @@ def finite_seconds(value: object, expected: str) -> float:
 def millis(seconds: float) -> int:
     """Convert a time in seconds since 1970 to the unit of the wake label."""
     return max(math.ceil(1000 * seconds), 0)
+
+
+def wake_of(labels: Mapping[str, str]) -> dict[str, str]:
+    """Return the labels with which a save keeps the wake time of a version, if it has one."""
+    if not labels.get(WAKE) or labels.get(FINISHED) or labels.get("hawser.lease"):
+        return {}
+    return {key: labels[key] for key in _SCHEDULE if key in labels}
 
 
 def checked_prefix(prefix: str) -> str:

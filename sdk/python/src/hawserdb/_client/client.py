@@ -30,7 +30,6 @@ from .._base.version import AgentInfo, Version
 from .._codec import state as _state
 from .._leases.hold import TTL, Hold, Keeper, held
 from .._store.agent import Agent, Client
-from .._store.hazards import warn_once
 from .._store.message import Message, Sender
 from .._store.several import Saving, save_all
 from .._store.step import current_scope
@@ -357,17 +356,17 @@ class Hawser:
         taggings = {agent: Tagging.of(tags.get(agent), order.get(agent)) for agent in states}
         for agent in states:
             agent._check_position()
-        hazards = [(agent, hazard) for agent in states for hazard in agent._hazards()]
-        versions = save_all(
-            self,
-            [
-                Saving(agent, *_state.encode(state), tagging=taggings[agent])
-                for agent, state in states.items()
-            ],
-        )
-        for agent, hazard in hazards:
-            warn_once(agent, hazard)
-        return versions
+        savings = [
+            Saving(
+                agent,
+                *_state.encode(state),
+                labels=agent._kept_wake(),
+                schema=agent._known.schema,
+                tagging=taggings[agent],
+            )
+            for agent, state in states.items()
+        ]
+        return save_all(self, savings)
 
     @contextmanager
     def transaction(self) -> Iterator[Transaction]:

@@ -22,8 +22,8 @@ from urllib.parse import unquote
 from .._base.errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
 from .._base.monotonic import now
 from .._base.tags import Tagging
-from .._base.version import LAST_SAVE, AgentInfo, Diff, Version, filter_of, header_of
-from .._base.wake import wake_labels
+from .._base.version import LAST_SAVE, AgentInfo, Diff, Version, filter_of, header_of, labels_in
+from .._base.wake import wake_labels, wake_of
 from .._codec import delta as _delta
 from .._codec import state as _state
 from .._codec.save_cache import SaveCache
@@ -35,7 +35,7 @@ from .._transport.interrupt import Interrupt
 from .._transport.transfer import CHUNK_SIZE
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
-from .hazards import SCHEMA_DROPPED, KnownVersion, warn_once
+from .hazards import KnownVersion
 from .message import ANSWERS, NO_MESSAGES, Message, Messages, Sender
 from .several import Change, Saving, save_all, save_change, takes_deltas, time_for
 from .step import KEEP_COMMITS
@@ -165,14 +165,15 @@ class Agent:
         Args:
             state: The state. Dicts, lists, dataclasses and pydantic models are stored as JSON, and
                 bytes unchanged.
-            labels: Labels for the version.
-            schema: The name of the state's format. It is not inherited: a save that omits it
-                after a version with a schema logs a warning, once per agent.
+            labels: Labels for the version. A save without them keeps the wake time, and ``{}``
+                removes it.
+            schema: The name of the state's format. By default, that of the version that the handle
+                last loaded or saved; ``""`` removes it.
             overwrite: Save even if another writer has saved since the last load.
             consume: Messages to remove from the agent's inbox.
             send: Messages to send, as pairs of an agent's name and a payload.
             wake: A prefix of the agent's name, and the time or delay at which :meth:`Hawser.serve`
-                of that prefix runs a step. A later save replaces or removes the wake time.
+                of that prefix runs a step. A later save with ``wake`` or ``labels`` replaces it.
             tags: Replace the tags by which :meth:`Hawser.agents` finds the agent, and its order. By
                 default both are kept.
             order: With ``tags``, the agent's sort key, from 1 to 2**53 - 1; by default its creation
@@ -201,23 +202,19 @@ class Agent:
         )
         if not overwrite:
             self._check_position()
-        hazards = self._hazards(schema)
-        version = self._save_encoded(
+        return self._save_encoded(
             data,
             content_type,
-            labels=labels,
-            schema=schema or "",
+            labels=self._kept_wake() if labels is None else labels,
+            schema=self._known.schema if schema is None else schema,
             overwrite=overwrite,
             messages=messages,
             tagging=Tagging.of(tags, order),
         )
-        for hazard in hazards:
-            warn_once(self, hazard)
-        return version
 
-    def _hazards(self, schema: str | None = None) -> list[str]:
-        """Return the warnings to log if the program's next save succeeds."""
-        return [SCHEMA_DROPPED] if self._known.schema and schema is None else []
+    def _kept_wake(self) -> dict[str, str]:
+        """Return the labels of a program's save that passes none."""
+        return self._known.wake
 
     def _check_position(self) -> None:
         """Raise Conflict if the handle is ahead of the state that the program has loaded or saved.
@@ -288,7 +285,7 @@ class Agent:
             current = conflict.version
             if lost and current and lost.made(current, self._db.instance):
                 self.head = current.number
-                self._known.record(current.number, current.schema)
+                self._known.record(current.number, current.schema, None, current.labels)
                 if lost == this:
                     self._cache.keep(self.head, data, may_search=self._may_search(data))
                     return current
@@ -386,10 +383,17 @@ class Agent:
         fence = self._fence()
         return {**part, "fence": fence["Hawser-Fence"]} if fence else part
 
-    def _at(self, head: int, seen: str | None, state: bytes = b"", schema: str = "") -> None:
+    def _at(
+        self,
+        head: int,
+        seen: str | None,
+        state: bytes = b"",
+        schema: str = "",
+        labels: Mapping[str, str] | None = None,
+    ) -> None:
         """Record the version on which the next save builds, and its state if known."""
         self.head, self._seen, self._lost = head, seen, None
-        self._known.record(head, schema, seen)
+        self._known.record(head, schema, seen, labels)
         self._cache.keep(head, state, may_search=self._may_search(state))
 
     def _may_search(self, base: bytes) -> bool:
@@ -409,7 +413,8 @@ class Agent:
 
     def _made(self, answer: Answer, state: bytes = b"") -> Version:
         version = Version.of(answer.json())
-        self._at(version.number, answer._fields.get("hawser-seen"), state, version.schema)
+        seen = answer._fields.get("hawser-seen")
+        self._at(version.number, seen, state, version.schema, version.labels)
         return version
 
     @overload
@@ -540,12 +545,13 @@ class Agent:
             raise Corrupt(f"version {number} of {self.name!r} does not match its SHA-256 checksum")
         state = read(answer.body, answer._fields.get("content-type", ""))
         schema = answer._fields.get("hawser-schema", "")
+        labels = labels_in(answer._fields.get("hawser-label", ""))
         if not query:
             if number != self.head and "hawser-resumes" in answer._fields:
                 self._taken = 0  # a rollback to a cut may have returned messages
-            self._at(number, answer._fields.get("hawser-seen"), answer.body, schema)
+            self._at(number, answer._fields.get("hawser-seen"), answer.body, schema, labels)
         elif number == self.head:
-            self._known.record(number, schema, self._seen)
+            self._known.record(number, schema, self._seen, labels)
         return state
 
     def _newest_size(self) -> int:
@@ -1118,6 +1124,8 @@ class Owned(Agent):
         super().__init__(db, hold.name)
         self._known = known or self._known
         self.hold = hold
+        self._is_due = False
+        """Whether the claim comes from a queue, so that its saves use up the wake time."""
         self._writer: StreamWriter | None = None  # created when a turn first streams
         self.head, self._seen = hold._grant["head"], hold._seen
         self._poll = hold.ttl  # so that a wait for messages notices the loss of the claim
@@ -1135,6 +1143,13 @@ class Owned(Agent):
         """
         number, last_save = self._by_txn
         return last_save if number == self.head else self.head
+
+    def _kept_wake(self) -> dict[str, str]:
+        if self._is_due:
+            return {}
+        if self._known.number is None:
+            return wake_of((self.hold._grant.get("version") or {}).get("labels") or {})
+        return self._known.wake
 
     def _check_position(self) -> None:
         known = self._known

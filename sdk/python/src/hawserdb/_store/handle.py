@@ -29,5 +29,12 @@ class Handle(Protocol):
     def _condition_part(self) -> dict[str, Any]:
         """Return the conditions of the agent's part of a multi-agent save."""
 
-    def _at(self, head: int, seen: str, state: bytes = b"", schema: str = "") -> None:
+    def _at(
+        self,
+        head: int,
+        seen: str,
+        state: bytes = b"",
+        schema: str = "",
+        labels: Mapping[str, str] | None = None,
+    ) -> None:
         """Record the version on which the next save builds."""

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tracks the version that a program knows, and warns of saves that may have lost data."""
+"""Tracks the version that a program knows, and logs warnings once per agent."""
 
 from __future__ import annotations
 
@@ -9,17 +9,14 @@ import contextlib
 import logging
 import threading
 import weakref
-from collections.abc import Iterator
-from dataclasses import asdict, dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, dataclass, field
 
+from .._base.wake import wake_of
 from .handle import Handle
 
 log = logging.getLogger("hawserdb")
 
-SCHEMA_DROPPED = (
-    "a save has dropped the schema of the previous version, so a migration may run again; "
-    'pass schema= to save(), or use transaction(), which keeps it; schema="" removes it silently'
-)
 MAX_AGENTS = 100  # per client and hazard; further agents are not logged
 
 _lock = threading.Lock()
@@ -33,13 +30,22 @@ class KnownVersion:
 
     number: int | None = None
     schema: str = ""
+    wake: dict[str, str] = field(default_factory=dict)
+    """The labels of the version's wake time."""
     seen: str | None = None
     is_loaded: bool = False
     """Whether the program itself has loaded the version, and not a runner."""
 
-    def record(self, number: int, schema: str = "", seen: str | None = None) -> None:
+    def record(
+        self,
+        number: int,
+        schema: str = "",
+        seen: str | None = None,
+        labels: Mapping[str, str] | None = None,
+    ) -> None:
         """Record a version, or with the number 0, that the agent does not exist."""
         self.number, self.schema, self.seen, self.is_loaded = number, schema, seen, False
+        self.wake = wake_of(labels) if labels else {}
 
     def differs_from(self, number: int, seen: str | None) -> bool:
         """Report whether the program knows another version. A restored cluster reuses numbers."""

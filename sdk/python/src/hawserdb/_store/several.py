@@ -165,7 +165,9 @@ def _saved(savings: Sequence[Saving], answer: Answer) -> list[Version]:
     results = answer.json()["versions"]
     versions = [Version.of(result) for result in results]
     for saving, version, result in zip(savings, versions, results, strict=True):
-        saving.agent._at(version.number, result["seen"], saving.data, version.schema)
+        saving.agent._at(
+            version.number, result["seen"], saving.data, version.schema, version.labels
+        )
     return versions
 
 

@@ -71,6 +71,7 @@ class Grant:
         hold = Hold(db, "claims", found["agent"], ttl, {"priority": 0})
         hold._adopt(found, since)
         self.own = Owned(db, hold)
+        self.own._is_due = True
         self.version = Version.of(found["version"])
         self.topic: str = found.get("topic", "")
         self.reason: str = found["reason"]
@@ -103,7 +104,7 @@ class Grant:
         is_current = own.head == own.hold._grant["head"]
         if state is None or not is_current or hashlib.sha256(state).hexdigest() != version.sha256:
             return await own._fetch(read, {})
-        own._at(own.head, own._seen or "", state)
+        own._at(own.head, own._seen or "", state, version.schema)
         return read(state, version.content_type)
 
     def release(self) -> None:
