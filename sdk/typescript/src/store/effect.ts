@@ -273,7 +273,10 @@ class Attempt {
     await put(notKept);
     this.#receipt.stage = text === undefined ? "not kept" : "nothing";
     if (text === undefined) return;
-    throw this.#error("effect_result_gone", `was executed and will not run again, but its result has ${size} bytes, and ${remedy}`);
+    throw this.#error(
+      "effect_result_gone",
+      `was executed and will not run again, but its result has ${size} bytes, and ${remedy}`,
+    );
   }
 
   #error(code: string, detail: string, reason = ""): HawserError {
