@@ -69,9 +69,9 @@ type position struct {
 	size int64
 	// pending is the last write whose outcome is unknown, or nil.
 	pending *hawser.RequestID
-	// schema is the schema of head, and wake holds the labels of its wake time, or is nil.
+	// schema is the schema of head, and wake is its wake time, or nil.
 	schema string
-	wake   map[string]string
+	wake   *wakeTime
 	// hasState is set once the program has restored or saved through the handle, so that its next
 	// state may be based on an earlier one. Only the program's own restore or write then changes head.
 	hasState bool

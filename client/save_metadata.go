@@ -9,13 +9,15 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// wakeOf returns the labels with which a save keeps the wake time of a version that has the given labels,
-// or nil if it has no wake time.
-func wakeOf(labels map[string]string) map[string]string {
+// wakeTime holds the labels with which a save keeps a version's wake time. It is never modified.
+type wakeTime struct{ labels map[string]string }
+
+// wakeOf returns the wake time of a version that has the given labels, or nil if it has none.
+func wakeOf(labels map[string]string) *wakeTime {
 	if labels[hawser.LabelWake] == "" || labels[labelFinished] != "" {
 		return nil
 	}
-	return wire.Schedule(labels)
+	return &wakeTime{wire.Schedule(labels)}
 }
 
 // setMetadata sets the schema and the labels of req. Unless o has its own, they are the schema and the wake
@@ -27,8 +29,8 @@ func (a *Agent) setMetadata(req *hawserv1.SaveRequest, o *saveOptions) {
 		req.Schema = p.schema
 	}
 	labels := o.labels
-	if labels == nil && !a.isDue {
-		labels = p.wake
+	if labels == nil && p.wake != nil && !a.isDue {
+		labels = p.wake.labels
 	}
 	req.Labels = wire.GuardLabels(labels, o.tags)
 }

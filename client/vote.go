@@ -99,8 +99,8 @@ type ballot struct {
 	askedRevision uint64
 	// headSchema is the schema of the agent's newest version at that revision.
 	headSchema string
-	// headWake holds the labels of that version's wake time, or is nil.
-	headWake map[string]string
+	// headWake is that version's wake time, or nil.
+	headWake *wakeTime
 	// prepared is set once Prepare has succeeded.
 	prepared bool
 	// attempt is TxnInfo.Attempt.
@@ -195,8 +195,8 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	}
 	if !stepping.AppliesCommits(ctx, a.id) { // a runner sets the schema and the wake time itself
 		o.schema = cmp.Or(o.schema, b.headSchema)
-		if !a.isDue {
-			maps.Copy(o.labels, b.headWake)
+		if b.headWake != nil && !a.isDue {
+			maps.Copy(o.labels, b.headWake.labels)
 		}
 	}
 	if b.w.served != nil {
