@@ -6,6 +6,7 @@ package main
 import (
 	"fmt"
 	"maps"
+	"net"
 	"strings"
 	"testing"
 
@@ -59,6 +60,20 @@ func TestStateSave_ChangesOnlyTheContent(t *testing.T) {
 		}
 	}
 	f.Want(t, cmdutil.ExitUsage, "502", "state", "save", "runs/0", "--clear-wake", "--label", hawser.LabelWake+"=0")
+}
+
+// Claim: a retry that cannot read the head does not report that nothing was saved.
+func TestStateSave_RetryStaysUnknown(t *testing.T) {
+	t.Parallel()
+	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestSave, Agent: hawser.AgentID{Namespace: "default", Name: "a"}}
+	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	cmdtest.NoError(t, err)
+	defer func() { _ = silent.Close() }()
+	env := map[string]string{"HAWSER_ENDPOINTS": silent.Addr().String()}
+	got := command(t, env, "state", "save", "a", "-f", "state_save_test.go", "--request-id", id.String(), "--timeout", "200ms")
+	if got.Code != cmdutil.ExitOutcomeUnknown {
+		t.Errorf("got %+v, want an unknown outcome", got)
+	}
 }
 
 // Claim: "message answer" sends plain text to a JSON question as a JSON string, and changes no other answer.

@@ -106,7 +106,7 @@ func runStateSave(env *cmdutil.Env, c *cli.Context) error {
 		}
 		if hasCondition { // the input may take long, and the save follows the version that is the head afterwards
 			if err := call(readHead); err != nil {
-				return err
+				return unsettled(c, err)
 			}
 		}
 		options = append(options, metadataOptions(c, head, labels)...)
@@ -122,6 +122,19 @@ func runStateSave(env *cmdutil.Env, c *cli.Context) error {
 		return err
 	}
 	return env.Result(c, cmdutil.NewVersionView(v), "saved version %d of %s: %d bytes, sha256 %s\n", v.Number, cmdutil.Escape(v.Agent.String()), v.Size, v.SHA256)
+}
+
+// unsettled returns the error of a save that failed before it was sent. If the save is a retry and the
+// cluster is unavailable, the outcome of the earlier attempt is still unknown.
+func unsettled(c *cli.Context, cause error) error {
+	if !c.IsSet(cmdutil.FlagRequestID) || cmdutil.ExitCode(cause) != cmdutil.ExitUnavailable {
+		return cause
+	}
+	id, err := cmdutil.ParseRequestID(c, hawser.RequestSave)
+	if err != nil {
+		return err
+	}
+	return &hawser.UnknownOutcomeError{RequestID: id, Err: cause}
 }
 
 func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) {
