@@ -27,6 +27,7 @@ export type { AgentInfo, Change, Diff, Version, VersionRef } from "./base/versio
 export type { Wake } from "./base/wake.js";
 export { Hawser, type HawserOptions } from "./client/client.js";
 export type { Changes, IfChanged, Recorded } from "./codec/recorded.js";
+export type { StateOptions } from "./codec/schema.js";
 export type { ClaimOptions, HoldOptions, Lock, LockOptions } from "./leases/lease.js";
 export { Agent, type LoadOptions, Owned, type ReceiveOptions, type SaveOptions } from "./store/agent.js";
 export type { EffectOptions, ParsedEffectOptions, Resolution } from "./store/effect.js";

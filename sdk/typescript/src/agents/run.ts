@@ -8,7 +8,8 @@ import { scrub } from "../base/scrub.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
 import { finished, isFinished, type Version } from "../base/version.js";
 import type { IfChanged } from "../codec/recorded.js";
-import { decode, type Encoded, encode } from "../codec/state.js";
+import { decodeState, isBlank, restore, verify } from "../codec/schema.js";
+import { type Encoded, encode } from "../codec/state.js";
 import { UnknownFields } from "../codec/unknown.js";
 import type { Hold } from "../leases/lease.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
@@ -152,17 +153,6 @@ class OwnershipMoved extends Error {}
 
 /** Thrown to release the claim, so that an effect that began under the claim can be resolved. */
 class Reclaim extends Error {}
-
-/** Reports whether a version is the empty one with which a message has created the agent. */
-function isBlank({ size, content_type }: Version): boolean {
-  return !size && !content_type;
-}
-
-/** Returns the error for a version that this build must leave unchanged. */
-function foreign(own: Owned, version: number, problem: string, cause?: unknown): HawserError {
-  const detail = `version ${version} of agent ${own.name} ${problem}; run the program that wrote it, or add a migration`;
-  return new HawserError({ code: "schema", retry: "never", detail }, { cause });
-}
 
 /** The context of one step. It is valid until the step returns. */
 export class Turn<S> {
@@ -716,7 +706,7 @@ export class Runner<S> {
       const encoded = unknown?.add(encode(next), next) ?? encode(next);
       const restored = this.#decode(encoded);
       const origins = places && this.#isInPlace(restored, encode(next)) ? trace(places, next) : new Map();
-      await this.#verify(restored);
+      await verify(restored, this.options);
       return [encoded, isTraced && origins.size === 0 ? unchangedMembers(comparable(before), comparable(encoded)) : origins];
     };
     return new Voter(own, this.saved, {
@@ -772,50 +762,17 @@ export class Runner<S> {
     throw new HawserError({ code: "corrupt", retry: "never", detail }, { cause: found });
   }
 
-  /**
-   * Loads, migrates and validates a version. It throws `invalid` if the program's check rejects a state that this build
-   * fully understands, and `schema` if another build must handle the version.
-   */
-  async #load(own: Owned, { version, schema }: Version): Promise<Encoded> {
-    const { schema: wanted = "", migrations = {}, start, parse, check } = this.options;
-    const { data, type } = await own.read(version === own.head ? {} : { version });
-    const migrate = schema === wanted ? undefined : migrations[schema];
-    if (schema !== wanted && !migrate)
-      throw foreign(own, version, `has schema "${schema}", and there is no migration from it to "${wanted}"`);
-    let encoded: Encoded;
-    let state: S;
-    try {
-      encoded = migrate ? encode(migrate(decode(data, type))) : { data, type: encode(start).type };
-      state = this.#decode(encoded);
-    } catch (error) {
-      if (!hasCode(error, "invalid")) throw error;
-      throw foreign(own, version, `is intact, but this build cannot decode it: ${error.detail}`, error);
-    }
-    const unknown = parse && this.#newUnknown();
-    unknown?.find(encoded, state);
-    await this.#verify(state).catch((error) => {
-      if (!unknown?.exist || !hasCode(error, "invalid")) throw error;
-      throw foreign(own, version, `has fields that this build does not know, and ${error.detail}`, error);
-    });
-    this.#unknown = unknown?.exist ? unknown : undefined;
-    this.#restored = check ? undefined : [encoded, state];
+  /** Loads a version, and returns its migrated state. It throws the errors of `restore`. */
+  async #load(own: Owned, version: Version): Promise<Encoded> {
+    const stored = await own.read(version.version === own.head ? {} : { version: version.version });
+    const { encoded, state, unknown } = await restore(own.name, version, stored, this.options);
+    this.#unknown = unknown;
+    this.#restored = this.options.check ? undefined : [encoded, state];
     return encoded;
   }
 
   #newUnknown(): UnknownFields {
     return new UnknownFields((state) => this.#decode(state));
-  }
-
-  /** Throws if the program's check rejects a decoded state. The check may change the state. */
-  async #verify(state: S): Promise<void> {
-    try {
-      if ((await this.options.check?.(state)) !== false) return;
-    } catch (cause) {
-      if (!isTransient(cause)) throw invalid(`the check rejected the state: ${cause}`, cause);
-      const detail = `the state check could not finish: ${cause}`; // the check had a transient failure, so the state may still be valid
-      throw new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause });
-    }
-    throw invalid("the check rejected the state");
   }
 
   /** Returns the saved state, as any other process would restore it. */
@@ -837,14 +794,8 @@ export class Runner<S> {
     return state;
   }
 
-  #decode({ data, type }: Encoded): S {
-    const state = decode(data, type);
-    try {
-      return this.options.parse ? this.options.parse(state) : (state as S);
-    } catch (cause) {
-      const detail = `the stored state is invalid: ${(cause as Error).message}`;
-      throw new HawserError({ code: "invalid", retry: "never", detail }, { cause });
-    }
+  #decode(encoded: Encoded): S {
+    return decodeState(encoded, this.options);
   }
 
   /**

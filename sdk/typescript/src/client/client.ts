@@ -20,6 +20,7 @@ import { variable } from "../base/runtime.js";
 import { parseAddresses } from "../base/setting.js";
 import { checkedTags, type TagOptions, tagQuery } from "../base/tags.js";
 import type { AgentInfo, Version, VersionRef } from "../base/version.js";
+import type { IfChanged, Recorded } from "../codec/recorded.js";
 import { encode, json } from "../codec/state.js";
 import { hold, LeaseKeeper, type Lock, type LockOptions } from "../leases/lease.js";
 import { Agent, type ReceiveOptions } from "../store/agent.js";
@@ -328,6 +329,23 @@ export class Hawser {
    * saved. If the process dies, another process that runs the same agent repeats the interrupted
    * step and continues. A step returns `done` to finish the agent.
    */
+  run<S>(name: string, step: Step<S>, options: RunOptions<S> & { parse: unknown }): Promise<S>;
+  /** Runs steps whose state changes in JSON: a `Date`, for example, is a string in each step. */
+  run<S>(
+    name: string,
+    step: Step<NoInfer<Recorded<S>>>,
+    options: Omit<RunOptions<NoInfer<Recorded<S>>>, "start"> & { start: S },
+    ...none: IfChanged<S>
+  ): Promise<Recorded<S>>;
+  /**
+   * Runs steps that declare a type which does not survive JSON.
+   *
+   * @deprecated The state has the type `Recorded<S>`, not `S`: a `Date` comes back as a string. Pass `parse`, or declare
+   * the state as `Recorded<S>`.
+   */
+  run<S>(name: string, step: Step<S>, options: RunOptions<S>, ...none: IfChanged<S>): Promise<S>;
+  /** Runs steps whose state is plain data. */
+  run<S>(name: string, step: Step<S>, options: RunOptions<S>): Promise<S>;
   async run<S>(name: string, step: Step<S>, options: RunOptions<S>): Promise<S> {
     return new Runner(this.agent(name), step, options).run();
   }
@@ -338,6 +356,23 @@ export class Hawser {
    * agent runs one step at a time, which is saved as in `run`. A step that throws is logged, and
    * retried after a delay that grows to a minute.
    */
+  serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S> & { parse: unknown }): Promise<void>;
+  /** Runs steps whose state changes in JSON: a `Date`, for example, is a string in each step. */
+  serve<S>(
+    prefix: string,
+    step: ServeStep<NoInfer<Recorded<S>>>,
+    options: Omit<ServeOptions<NoInfer<Recorded<S>>>, "start"> & { start: S },
+    ...none: IfChanged<S>
+  ): Promise<void>;
+  /**
+   * Runs steps that declare a type which does not survive JSON.
+   *
+   * @deprecated The state has the type `Recorded<S>`, not `S`: a `Date` comes back as a string. Pass `parse`, or declare
+   * the state as `Recorded<S>`.
+   */
+  serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S>, ...none: IfChanged<S>): Promise<void>;
+  /** Runs steps whose state is plain data. */
+  serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void>;
   async serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
     return serve(this, prefix, step, options);
   }

@@ -1,10 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The types of the results of effects after JSON. This file has no code.
+// The types of states and of the results of effects after JSON. This file has no code.
 
 /**
- * The type of a value that an effect has recorded. A value with `toJSON`, such as a `Date` or a `URL`, is replaced by
+ * The type of a value that a save or an effect has stored. A value with `toJSON`, such as a `Date` or a `URL`, is replaced by
  * the result of that method. An instance loses its methods and getters, and a small `bigint` becomes a number.
  */
 export type Recorded<T> = T extends { toJSON(...args: never[]): infer J }

@@ -45,12 +45,12 @@ export function isSame({ data: a }: Encoded, { data: b }: Encoded): boolean {
   return true;
 }
 
-/** Parses a JSON state. */
-export function decodeJson(data: Uint8Array): unknown {
+/** Parses a JSON value. An error calls it `what`. */
+export function decodeJson(data: Uint8Array, what = "the stored state"): unknown {
   try {
     return parse(new TextDecoder("utf-8", { fatal: true }).decode(data));
   } catch (cause) {
-    throw invalid(`the stored state is not valid JSON: ${(cause as Error).message}`, cause);
+    throw invalid(`${what} is not valid JSON: ${(cause as Error).message}`, cause);
   }
 }
 

@@ -7,8 +7,9 @@ import { checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
 import { type AgentInfo, type Diff, labelFilter, labelHeader, labelsIn, lastSave, type Version } from "../base/version.js";
 import { type Wake, wakeLabels, wakeOf } from "../base/wake.js";
 import { deltaType } from "../codec/delta.js";
-import type { IfChanged } from "../codec/recorded.js";
+import type { IfChanged, Recorded } from "../codec/recorded.js";
 import { cacheLimits, SaveCache } from "../codec/save-cache.js";
+import type { StateOptions } from "../codec/schema.js";
 import { decode, type Encoded, encode, json } from "../codec/state.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js";
 import { inEffect } from "../tasks/watched.js";
@@ -27,6 +28,7 @@ import {
 import type { StoreConnection } from "./handle.js";
 import { KnownVersion } from "./known-version.js";
 import { answers, Message } from "./message.js";
+import { readAsStep } from "./reader.js";
 import { warnAboutRemaining } from "./remaining.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
 
@@ -279,13 +281,36 @@ export class Agent {
   }
 
   /**
+   * Returns the state that the next step of `run` or `serve` would get with these options. It writes nothing, and does
+   * not change the handle.
+   */
+  load<T>(options: StateOptions<T> & { parse: unknown; default?: NoInfer<T> }): Promise<T>;
+  /** Returns the state that the next step would get. A value such as a `Date` has the type of its JSON. */
+  load<T>(
+    options: Omit<StateOptions<NoInfer<Recorded<T>>>, "start"> & { start: T; default?: NoInfer<Recorded<T>> },
+    ...none: IfChanged<T>
+  ): Promise<Recorded<T>>;
+  /** Returns the state that the next step would get, if that is plain data. */
+  load<T>(options: StateOptions<T> & { default?: NoInfer<T> }): Promise<T>;
+  /** Loads a state in which a value such as a `Date` has the type of its JSON. */
+  load<T>(options?: LoadOptions<never>, ...none: IfChanged<T>): Promise<Recorded<T>>;
+  /** Loads a state in which a value such as a `Date` has the type of its JSON. The default is returned unchanged. */
+  load<T>(options: LoadOptions<T>, ...none: IfChanged<T>): Promise<Recorded<T> | T>;
+  /**
    * Returns the newest state, and bases the next save on it. `version` and `labels` select an older
    * state, and do not change the handle.
    */
-  async load<T = unknown>(options: LoadOptions<T> = {}): Promise<T> {
+  load<T = unknown>(options?: LoadOptions<T>): Promise<T>;
+  async load(given: object = {}): Promise<unknown> {
+    const options: LoadOptions<unknown> & Partial<StateOptions<unknown>> = given;
+    if ("start" in options && (options.version !== undefined || options.labels))
+      throw invalid("load cannot combine start with version or labels");
+    if (!("start" in options) && (options.schema || options.migrations || options.parse || options.check))
+      throw invalid("load needs start for schema, migrations, parse and check");
     try {
+      if ("start" in options) return await readAsStep(this, { ...options, start: options.start });
       const { data, type } = await this.read(options);
-      return decode(data, type) as T;
+      return decode(data, type);
     } catch (error) {
       if (options.default === undefined || !hasCode(error, "not_found")) throw error;
       return options.default;
@@ -521,7 +546,7 @@ export class Agent {
     const answer = await this.db.call("GET", `messages/${this.name}`, { ...call, query: { after, wait_ms: wait }, wait });
     const { messages } = answer.json() as { messages: ConstructorParameters<typeof Message>[0][] };
     this.#hasBacklog = messages.length > 1;
-    return messages.map((message) => new Message(message));
+    return messages.map((message) => new Message(message, this.name));
   }
 
   /**

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { type Bytes, base64, fromBase64, random } from "../base/bytes.js";
-import { HawserError, hasCode } from "../base/errors.js";
+import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { labelHeader, type VersionRef } from "../base/version.js";
-import { decode, encode, json } from "../codec/state.js";
+import { decodeJson, encode } from "../codec/state.js";
 import type { Connection } from "../transport/connection.js";
 
 export const answers = "hawser.answers"; // the label of an answer: the id of the question
@@ -40,9 +40,11 @@ export class Message {
   readonly labels: Record<string, string>;
   /** When the message was sent, in RFC 3339. */
   readonly sent_at: string;
+  readonly #agent: string;
 
   /** @internal */
-  constructor(found: WireMessage) {
+  constructor(found: WireMessage, agent: string) {
+    this.#agent = agent;
     this.number = found.number;
     this.id = found.id ?? "";
     this.payload = payloadOf(found.payload, found.payload_base64);
@@ -54,7 +56,13 @@ export class Message {
 
   /** Parses the payload as JSON. */
   json<T = unknown>(): T {
-    return decode(this.payload, json) as T;
+    try {
+      return decodeJson(this.payload, `${answers in this.labels ? "the answer in message" : "message"} ${this.number}`) as T;
+    } catch (error) {
+      if (!hasCode(error, "invalid")) throw error;
+      const agent = /^[\w@%+=:,./-]+$/.test(this.#agent) ? this.#agent : `'${this.#agent.replaceAll("'", "'\\''")}'`;
+      throw invalid(`${error.detail}; remove it with \`hawser message drop --force ${agent} ${this.number}\``, error.cause);
+    }
   }
 }
 

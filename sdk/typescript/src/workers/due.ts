@@ -239,7 +239,7 @@ export async function claimOnce(
     hold.renewed([steady + waited_ms, wall + waited_ms]);
     db.keeper.add(hold);
     const state = state_base64 === undefined ? undefined : fromBase64(state_base64);
-    const unread = messages.map((message) => new Message(message));
+    const unread = messages.map((message) => new Message(message, agent));
     return { hold, version, reason, failures, state, messages: unread, hasMoreMessages: more_messages, clock, readTestClock };
   });
 }

@@ -83,7 +83,7 @@ class Questions:
         to = own._db._name_of(to)
         if to == own.name:
             raise Invalid("an agent cannot ask itself: it would wait forever")
-        payload, _ = _state.encode(question)
+        payload = _state.encode_payload(question)
         digest = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
         occurrences = self._occurrences
         call = QuestionCall(to, payload, digest, occurrences.take(digest))

@@ -33,7 +33,7 @@ from .._base.transient import is_transient as is_transient
 from .._base.transient import retry_after
 from .._base.version import FINISHED, AgentInfo, Version, is_finished
 from .._codec import state as _state
-from .._codec.schema import StateSchema
+from .._codec.schema import StateSchema, is_blank
 from .._codec.unknown import UnknownFields
 from .._leases.hold import Hold
 from .._leases.takeover import log_loss, log_takeover
@@ -96,11 +96,6 @@ def _generation(seen: str | None) -> int:
     return int((seen or "0").partition(".")[0])
 
 
-def _is_blank(version: Version) -> bool:
-    """Report whether a version is the empty one with which a message has created the agent."""
-    return not version.size and not version.content_type
-
-
 def _is_confirmed(hold: Hold) -> bool:
     """Ask the cluster whether a claim is valid.
 
@@ -108,15 +103,6 @@ def _is_confirmed(hold: Hold) -> bool:
     """
     holders = hold._db.call("GET", hold._path).json()["holders"]
     return any(one["fence"] == hold.fence and not one["ending"] for one in holders)
-
-
-def _foreign(own: Owned, version: Version, problem: str) -> HawserError:
-    """Return the error for a version that this build must leave unchanged."""
-    detail = (
-        f"version {version.number} of agent {own.name!r} {problem}; "
-        "run the program that wrote it, or add a migration"
-    )
-    return HawserError(detail, code="schema")
 
 
 class Turn(Generic[S]):
@@ -324,7 +310,7 @@ class Turn(Generic[S]):
             create: Create the recipient if it does not exist. Its first step then gets the
                 ``start`` state.
         """
-        self._sent.append((agent, _state.encode(payload)[0], {}))
+        self._sent.append((agent, _state.encode_payload(payload), {}))
         if create:
             self._created.add(agent)
 
@@ -368,7 +354,7 @@ class Turn(Generic[S]):
         """
         if ANSWER_TO in question.labels:
             self._sent.append(
-                (question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id})
+                (question.labels[ANSWER_TO], _state.encode_payload(payload), {ANSWERS: question.id})
             )
 
     def stream(self, value: Any) -> None:
@@ -558,7 +544,7 @@ class Runner(Generic[S]):
         self._health = health or HealthMonitor(self._agent, limit=limit)
         self._schema, self._migrations = schema, migrations
         self._steps, self._last_error = 0, ""
-        self._initial, self._content_type = _state.encode(start)
+        self._initial, self._content_type = _state.encode_state(start)
         self._state_schema, self._prepare = (
             StateSchema(self._content_type, _state.kind_of(start), schema, check),
             prepare,
@@ -786,14 +772,14 @@ class Runner(Generic[S]):
 
         If it is damaged or fails the check, roll the agent back to the newest usable version.
         """
-        if _is_blank(newest):
+        if is_blank(newest):
             return self._initial
         try:
             return await self._load(own, newest)
         except (Corrupt, Invalid) as error:
             bad = error
         for version in own.versions():
-            if version.number == newest.number or _is_blank(version):
+            if version.number == newest.number or is_blank(version):
                 continue
             try:
                 data = await self._load(own, version)
@@ -815,40 +801,12 @@ class Runner(Generic[S]):
         raise Corrupt(f"agent {own.name!r} has no usable version; nothing was written") from bad
 
     async def _load(self, own: Owned, version: Version) -> bytes:
-        """Load a version, migrate it to the current schema, and validate it.
-
-        Raises:
-            Invalid: The program's check rejects a state that this build fully understands.
-            HawserError: With the code ``schema``, if another build must handle the version.
-        """
-        data, unknown = await self._read(own, version), UnknownFields(self._state_schema.kind)
-        if version.schema != self._schema and version.schema not in self._migrations:
-            raise _foreign(
-                own,
-                version,
-                f"has schema {version.schema!r}, "
-                f"and there is no migration from it to {self._schema!r}",
+        """Load a version, and return its migrated data. See :meth:`StateSchema.restore`."""
+        stored = await self._read(own, version)
+        with blocking() if version.schema != self._schema else contextlib.nullcontext():
+            data, state, unknown = self._state_schema.restore(
+                own.name, version, stored, self._migrations
             )
-        try:
-            if version.schema != self._schema:
-                with blocking():
-                    data, _ = _state.encode(
-                        self._migrations[version.schema](_state.decode(data, version.content_type))
-                    )
-            state = self._state_schema.decode(data)
-        except Invalid as error:
-            raise _foreign(
-                own, version, f"is intact, but this build cannot decode it: {error}"
-            ) from error
-        unknown.find(data, state)
-        try:
-            self._state_schema.verify(state)
-        except Invalid as error:
-            if unknown:
-                raise _foreign(
-                    own, version, f"has fields that this build does not know, and {error}"
-                ) from error
-            raise
         self._unknown, self._restored = (
             unknown or None,
             None if self._state_schema.check else (data, state),
@@ -887,10 +845,9 @@ class Runner(Generic[S]):
         restored, self._restored = self._restored, None
         if restored and restored[0] is self._saved:
             return restored[1]
-        is_plain = self._state_schema.kind is None and self._content_type == _state.JSON
         # A failed step may have left work running that still changes its items.
-        if is_plain and not self._last_error:
-            state: S = own._cache.decode(self._saved)
+        if self._content_type == _state.JSON and not self._last_error:
+            state: S = own._cache.decode(self._saved, self._state_schema.kind)
         else:
             own._cache.forget_objects()
             state = self._decode()
@@ -920,7 +877,7 @@ class Runner(Generic[S]):
     ) -> None:
         """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
         state = turn._state.value
-        data, content_type = own._cache.encode(state)
+        data, content_type = own._cache.encode(state, self._state_schema.kind)
         if self._unknown and content_type == _state.JSON:
             data = self._unknown.add(data, state)
         labels = labels | turn._stream.labels()

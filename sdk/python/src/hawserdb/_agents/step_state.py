@@ -204,6 +204,7 @@ class StepState(Generic[S]):
             both = "the step and a transaction both changed the state during the step's wait"
             self.conflict = self.conflict or Clash((), both)
         self._find_conflict()  # the commits may hide an earlier write
+        voter.check_restorable(self.value)
         held = parts_of(self.value) if voter.is_exposed else {}
         self.value = patch(self.value, voter.decode(voter.unsaved), voter.origins or {})
         voter.find_unknown_fields(self.value)

@@ -138,7 +138,7 @@ async def transact(
             f"not {timeout!r}"
         )
     parts = [
-        {"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])}
+        {"agent": db._name_of(name), **part_of(_state.encode_payload(payload))}
         for name, payload in payloads.items()
     ]
     while True:

@@ -89,7 +89,7 @@ class TxnRequest:
         Returns:
             A dict, a list or another JSON value, or an instance of ``as_``.
         """
-        return _state.decode(self.payload, _state.JSON, as_)
+        return _state.decode(self.payload, _state.JSON, as_, "the payload")
 
 
 Prepare = Callable[[Any, TxnRequest], Any]
@@ -173,6 +173,10 @@ class Voter:
         """Encode the step's state, with its unknown fields."""
         data, _ = _state.encode(state)
         return self._unknown.add(data, state) if self._unknown else data
+
+    def check_restorable(self, state: Any) -> None:
+        """Raise Invalid if a vote has got the step's state without some of its data."""
+        _state.encode_state(state, self._state_schema.kind)
 
     def decode(self, data: bytes) -> Any:
         """Decode a state as the step's type."""
@@ -444,7 +448,7 @@ class Voter:
                 "raise VoteNo to vote no"
             )
         state = state if result is None else result
-        data = unknown.add(_state.encode(state)[0], state)
+        data = unknown.add(_state.encode_state(state, self._state_schema.kind)[0], state)
         decoded = self._state_schema.decode(data)
         origins = origins_of(state, before) if before and self._is_in_order(decoded, data) else {}
         self._state_schema.verify(decoded)

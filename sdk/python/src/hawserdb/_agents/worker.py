@@ -79,7 +79,7 @@ class Worker:
         if limit is not None and not (isinstance(limit, int | float) and limit > 0):
             raise Invalid(f"step_limit must be a number of seconds above 0, or None, not {limit!r}")
         grace = checked_grace(grace)
-        _state.encode(options["start"])
+        _state.encode_state(options["start"])
         prefix = checked_prefix(prefix)
         self._step, self._concurrency, self._grace, self._options = (
             step,

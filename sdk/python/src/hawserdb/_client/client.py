@@ -359,7 +359,7 @@ class Hawser:
         savings = [
             Saving(
                 agent,
-                *_state.encode(state),
+                *_state.encode_state(state),
                 labels=agent._kept_wake(),
                 schema=agent._known.schema,
                 tagging=taggings[agent],

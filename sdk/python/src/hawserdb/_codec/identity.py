@@ -29,6 +29,7 @@ MAX_DEPTH = 64  # ends the walk of a circular value
 _CONTAINERS = frozenset({dict, list, tuple, set, frozenset})
 _NATIVE = frozenset({dict, list, tuple, str, int, float, bool, type(None)})
 _IMMUTABLE = {bytes, datetime.datetime, datetime.date, datetime.time, datetime.timedelta, uuid.UUID}
+_OPTIONAL = ("__pydantic_extra__", "__pydantic_private__")
 _flatten = itertools.chain.from_iterable
 
 
@@ -43,7 +44,7 @@ def _attributes_of(cls: Any) -> tuple[str, ...] | None:
         return ()
     if not hasattr(cls, "__dataclass_fields__"):
         is_model = hasattr(cls, "__pydantic_fields__")
-        return ("__dict__", "__pydantic_extra__", "__pydantic_private__") if is_model else None
+        return ("__dict__", *_OPTIONAL) if is_model else None
     members = {name: member for base in cls.__mro__[::-1] for name, member in vars(base).items()}
     slots = [name for name, one in members.items() if isinstance(one, types.MemberDescriptorType)]
     has_descriptors = any(
@@ -89,15 +90,19 @@ def _instances(level: list[Any], classes: Iterable[type]) -> list[_Instances] | 
                 values = {name: list(map(operator.attrgetter(name), objects)) for name in names}
             except AttributeError:  # a slot is empty
                 return None
+            for name in _OPTIONAL:  # a model gets these from its constructor, or never
+                if name in values and all(value is None for value in values[name]):
+                    del values[name]
             found.append(_Instances(cls, objects, values))
     return found
 
 
 def _merge(groups: Iterable[_Instances]) -> list[_Instances]:
-    """Return one group for each class."""
-    merged: dict[type, _Instances] = {}
+    """Join the groups that have the same class and attributes."""
+    merged: dict[object, _Instances] = {}
     for group in groups:
-        merged[group.cls] = merged[group.cls].join(group) if group.cls in merged else group
+        key = (group.cls, *group.attributes)
+        merged[key] = merged[key].join(group) if key in merged else group
     return list(merged.values())
 
 

@@ -5,13 +5,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .._base.errors import Invalid, Unavailable
+from .._base.errors import HawserError, Invalid, Unavailable
 from .._base.transient import is_transient
+from .._base.version import Version
 from . import state as _state
+from .unknown import UnknownFields
+
+Migrations = Mapping[str, Callable[[Any], Any]]
+
+
+def is_blank(version: Version) -> bool:
+    """Report whether a version is the empty one with which a message has created the agent."""
+    return not version.size and not version.content_type
 
 
 @dataclass(frozen=True)
@@ -26,6 +35,47 @@ class StateSchema:
     def decode(self, data: bytes) -> Any:
         """Decode a state for a step."""
         return _state.decode(data, self.content_type, self.kind)
+
+    def restore(
+        self, agent: str, version: Version, data: bytes, migrations: Migrations
+    ) -> tuple[bytes, Any, UnknownFields]:
+        """Migrate and validate the data of a version.
+
+        Return the migrated data, the state that the check has seen, and its unknown fields.
+
+        Raises:
+            Invalid: The program's check rejects a state that this build fully understands.
+            HawserError: With the code ``schema``, if another build must handle the version.
+        """
+
+        def foreign(problem: str) -> HawserError:
+            return HawserError(
+                f"version {version.number} of agent {agent!r} {problem}; "
+                "run the program that wrote it, or add a migration",
+                code="schema",
+            )
+
+        if version.schema != self.schema and version.schema not in migrations:
+            raise foreign(
+                f"has schema {version.schema!r}, "
+                f"and there is no migration from it to {self.schema!r}"
+            )
+        try:
+            if version.schema != self.schema:
+                migrated = migrations[version.schema](_state.decode(data, version.content_type))
+                data, _ = _state.encode_state(migrated)
+            state = self.decode(data)
+        except Invalid as error:
+            raise foreign(f"is intact, but this build cannot decode it: {error}") from error
+        unknown = UnknownFields(self.kind)
+        unknown.find(data, state)
+        try:
+            self.verify(state)
+        except Invalid as error:
+            if unknown:
+                raise foreign(f"has fields that this build does not know, and {error}") from error
+            raise
+        return data, state, unknown
 
     def verify(self, state: Any) -> None:
         """Raise Invalid if the program's check rejects a decoded state.

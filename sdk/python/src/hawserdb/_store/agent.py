@@ -27,6 +27,7 @@ from .._base.wake import wake_labels, wake_of
 from .._codec import delta as _delta
 from .._codec import state as _state
 from .._codec.save_cache import SaveCache
+from .._codec.schema import Migrations
 from .._leases.hold import LONG_POLL, TTL, Hold, Holder, held
 from .._tasks import hang as _hang
 from .._tasks.waits import block
@@ -37,6 +38,7 @@ from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .hazards import KnownVersion
 from .message import ANSWERS, NO_MESSAGES, Message, Messages, Sender
+from .reader import read_as_step
 from .several import Change, Saving, save_all, save_change, takes_deltas, time_for
 from .step import KEEP_COMMITS
 from .stream_writer import StreamWriter
@@ -198,7 +200,7 @@ class Agent:
             labels = {**(labels or {}), **wake_labels(self.name, wake, clock)}
         messages = Messages(
             [m.number for m in consume],
-            [(to, _state.encode(payload)[0], {}) for to, payload in send],
+            [(to, _state.encode_payload(payload), {}) for to, payload in send],
         )
         if not overwrite:
             self._check_position()
@@ -438,6 +440,16 @@ class Agent:
         default: D,
         as_: type[T],
     ) -> T | D: ...
+    @overload
+    def load(
+        self,
+        *,
+        start: T,
+        schema: str = "",
+        migrations: Migrations | None = None,
+        check: Callable[[T], object] | None = None,
+        default: T = ...,
+    ) -> T: ...
     def load(
         self,
         *,
@@ -445,11 +457,16 @@ class Agent:
         label: Mapping[str, str] | None = None,
         default: Any = MISSING,
         as_: Any = None,
+        start: Any = MISSING,
+        schema: str = "",
+        migrations: Migrations | None = None,
+        check: Callable[[Any], object] | None = None,
     ) -> Any:
         """Load the newest state, on which the next save builds.
 
         With ``version`` or ``label``, load an older state and leave the handle's position
-        unchanged.
+        unchanged. With ``start``, return the state that the next step of :meth:`Hawser.run` or
+        :meth:`Hawser.serve` would get, and leave the position unchanged too.
 
         >>> state = agent.load(default={"step": 0})
         >>> state["step"] += 1
@@ -462,6 +479,10 @@ class Agent:
             default: The value to return if the agent does not exist.
             as_: A dataclass or a pydantic model to convert the state to. ``bytes`` returns the
                 state as it is stored.
+            start: The state of an agent that has saved no step. It also names the state's class.
+            schema: With ``start``, the name of the current format.
+            migrations: With ``start``, a function for each older schema.
+            check: With ``start``, the function that validates a state.
 
         Returns:
             The state, or ``default``.
@@ -470,8 +491,15 @@ class Agent:
             NotFound: There is no such agent or version, and no ``default`` is given.
             VersionGone: The version was removed.
             Corrupt: The state does not match its checksum.
+            HawserError: With the code ``schema``, if only another build can read the state.
         """
+        if start is MISSING and (schema or migrations or check):
+            raise TypeError("load() needs start= for schema=, migrations= and check=")
+        if start is not MISSING and (version is not None or label or as_):
+            raise TypeError("load() cannot combine start= with version=, label= or as_=")
         try:
+            if start is not MISSING:
+                return read_as_step(self, start, schema, migrations or {}, check)
             return self._load(
                 lambda state, kind: _state.decode(state, kind, as_), version=version, label=label
             )
@@ -860,7 +888,7 @@ class Agent:
         """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds."""
         path, query = "messages/" + self.name, {"after": after, "wait_ms": int(1000 * wait)}
         answer = await self._db._request("GET", path, query=query, wait=wait, **options)
-        return [Message.of(m) for m in answer.json()["messages"]]
+        return [Message.of(m, self.name) for m in answer.json()["messages"]]
 
     @overload
     def effect(

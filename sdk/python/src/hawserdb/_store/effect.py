@@ -292,7 +292,7 @@ class _Effect:
             )
         receipt.stage = Stage.NOT_KEPT
         log.warning(
-            "the result of %s is not JSON serializable: "
+            "the result of %s is not JSON serializable, or would lose a secret or a class: "
             "the effect is recorded without a result, so other processes cannot read it",
             self._what,
         )

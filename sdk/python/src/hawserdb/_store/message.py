@@ -10,6 +10,7 @@ import contextlib
 import datetime
 import os
 import secrets
+import shlex
 import threading
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -43,12 +44,13 @@ class Message:
     sent_at: datetime.datetime
     id: str
     """The message's identifier, which is the same in every API."""
+    _agent = "AGENT"  # the recipient; it is no field, because programs unpack and compare messages
 
     @classmethod
-    def of(cls, found: Mapping[str, Any]) -> Message:
+    def of(cls, found: Mapping[str, Any], agent: str = _agent) -> Message:
         """Parse a message from a node's response."""
         sender = found.get("from")
-        return cls(
+        message = cls(
             number=found["number"],
             payload=payload_of(found, "payload"),
             sender=(sender["agent"], sender["version"]) if sender else None,
@@ -56,6 +58,8 @@ class Message:
             sent_at=moment(found["sent_at"]),
             id=found.get("id", ""),
         )
+        object.__setattr__(message, "_agent", agent)
+        return message
 
     def json(self, as_: Any = None) -> Any:
         """Decode the payload as JSON.
@@ -65,8 +69,16 @@ class Message:
 
         Returns:
             A dict, a list or another JSON value, or an instance of ``as_``.
+
+        Raises:
+            Invalid: The payload is not JSON, or does not match ``as_``.
         """
-        return _state.decode(self.payload, _state.JSON, as_)
+        kind = "the answer in message" if ANSWERS in self.labels else "message"
+        try:
+            return _state.decode(self.payload, _state.JSON, as_, f"{kind} {self.number}")
+        except Invalid as error:
+            command = f"hawser message drop --force {shlex.quote(self._agent)} {self.number}"
+            raise Invalid(f"{error.detail}; remove it with `{command}`") from error.__cause__
 
 
 @dataclass(frozen=True)
@@ -144,7 +156,7 @@ class Sender:
         self, agent: str, payload: Any, labels: Mapping[str, str] | None, create: bool = False
     ) -> int:
         """Send a message, and return its number in the inbox."""
-        data, _ = _state.encode(payload)
+        data = _state.encode_payload(payload)
         headers = {"Hawser-Instance": self._db.instance, **header_of(labels)}
         if self._pid != os.getpid():  # a forked process needs its own session
             self._reset()

@@ -128,7 +128,7 @@ class Transaction(MutableMapping[str, Any]):
         An unchanged agent is saved too, because only a save checks its version atomically.
         """
         agent, stored = self._agents[name], self._stored.get(name)
-        data, content_type = _state.encode(self._states[name])
+        data, content_type = _state.encode_state(self._states[name])
         if stored is None:
             return Saving(agent, data, content_type)
         version = _loaded_version(agent)

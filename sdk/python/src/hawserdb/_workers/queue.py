@@ -85,7 +85,9 @@ class Grant:
         """
         self.since = since
         """A time on the local clock after which the cluster granted the claim."""
-        self.messages = [Message.of(message) for message in found.get("messages") or ()]
+        self.messages = [
+            Message.of(message, self.own.name) for message in found.get("messages") or ()
+        ]
         self.may_have_messages = bool(self.messages or found.get("more_messages"))
         """Whether the inbox may have messages. A large response omits those of its last agents."""
         self._state: str | None = found.get("state_base64")
