@@ -45,7 +45,7 @@ GUIDES = [
     "registry",
     "python",
 ]
-GUIDES += ["serve", "streams", "tags"]
+GUIDES += ["serve", "streams", "tags", "agent-deploy"]
 HAWSER = "github.com/hawserdb/hawser"
 GO_IMPORTS = ["context", "encoding/json", "errors", "fmt", "os", "time"]
 GO_IMPORTS += [HAWSER, f"{HAWSER}/client"]
@@ -272,7 +272,7 @@ def test_the_go_samples_print_what_the_guides_show(
     hawser: testing.Server, tmp_path: pathlib.Path
 ) -> None:
     """Each sample is the body of a function. The namespace selects the guide whose samples run."""
-    pages = {guide: f"docs/{guide}.md" for guide in [*GUIDES, "go", "restarts", "agent-deploy"]}
+    pages = {guide: f"docs/{guide}.md" for guide in [*GUIDES, "go", "restarts"]}
     guides = {guide: samples for guide, page in pages.items() if (samples := blocks(page, "go"))}
     assert {"go", "health", "history", "registry", "restarts"} <= guides.keys()
     assert len(guides) > 6

@@ -16,7 +16,9 @@ import * as aged from "./aged.js";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const guides =
-  "agents effects messages several-agents ownership history resilience health registry typescript serve streams tags".split(" ");
+  "agents effects messages several-agents ownership history resilience health registry typescript serve streams tags agent-deploy".split(
+    " ",
+  );
 
 /** Returns the code blocks of a page that have the given language. */
 function blocksOf(page: string, language: string): string[] {
