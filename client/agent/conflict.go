@@ -6,6 +6,7 @@ package agent
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 
@@ -27,7 +28,6 @@ type repeat struct {
 	conflict *conflictError
 	// needsBackoff is set if the previous attempt was a repeat too, and has made no progress.
 	needsBackoff bool
-	record       *attemptRecord
 }
 
 // noteConflict records the step's first conflict.
@@ -65,30 +65,36 @@ func (t *Turn[S]) mustRepeat(err error) bool {
 	return t.isRejected
 }
 
-// divergence returns the error of a step whose repeats would commit indefinitely.
-func (t *Turn[S]) divergence() error {
-	return hawser.Errorf(hawser.CodeInvalid, "step", t.ownership.cfg.Name,
-		"the step changes %q after its own transaction has changed it, and its repeat has committed another transaction instead of the same one; "+
-			"let Prepare make that change, or request the same payloads in each repeat and do not save between the transaction and the change",
-		t.conflict.Path)
+// refusal returns the error of a transaction that may repeat a commit of an earlier attempt.
+func (t *Turn[S]) refusal(c *conflictError) error {
+	return hawser.Errorf(hawser.CodeInvalid, "begin transaction", t.step.Agent.String(),
+		"the step was repeated because both it and a transaction changed %q, and this transaction may pay again for an earlier attempt, so it was not sent; "+
+			`let Prepare make that change, put the order's number into the payload, or see "Save the order first" in the manual`,
+		c.Path)
 }
 
 // repeatsSave reports whether a save of data only repeats the save from which the attempt has started. Such a
-// save must keep the commits of the previous attempt, or the step would conflict with a new commit each time.
-func (t *Turn[S]) repeatsSave(data []byte) bool {
-	if t.repeats == nil || t.record.hasProgressed() || !t.unsaved.isEmpty() {
+// save must keep the commits of earlier attempts, or the step would pay again. The caller has begun the save,
+// and passes the finished steps that it includes.
+func (t *Turn[S]) repeatsSave(data []byte, finished pendingSave) bool {
+	if finished.state != nil || !t.unsaved.isEmpty() {
 		return false
 	}
 	own := t.ownership
 	own.mu.Lock()
-	defer own.mu.Unlock()
-	return bytes.Equal(data, own.kept.state)
+	kept := own.kept
+	own.mu.Unlock()
+	if kept.state != nil && kept.version == own.claim.Agent().Head() {
+		return bytes.Equal(data, kept.state)
+	}
+	return sha256.Sum256(data) == own.savedHash
 }
 
-// resolvesConflict reports whether a save of the state stores the change that the previous attempt could not
-// save. It returns false if the answer does not matter; see [attemptRecord.hasDiverged].
+// resolvesConflict reports whether a save of the state stores the change that an earlier attempt could not
+// save. It returns false if the attempt has reached all commits that it owes, because the answer then does not matter.
 func (t *Turn[S]) resolvesConflict(ctx context.Context) (bool, error) {
-	if !t.record.isOwing() {
+	c := t.record.owedConflict()
+	if c == nil {
 		return false, nil
 	}
 	data, err := t.ownership.savedState(ctx)
@@ -100,14 +106,45 @@ func (t *Turn[S]) resolvesConflict(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return t.repeats.Differs(saved, t.State), nil
+	return c.Differs(saved, t.State), nil
 }
 
-// warnOfDroppedChange reports a repeat that ends with neither the step's own commit nor the change that
-// conflicted with that commit. The program may have decided otherwise because of the commit.
+// warnOfDroppedChange reports a repeat that ends with neither an earlier attempt's commit nor the change that
+// caused the conflict. The program may have decided otherwise because of the commit.
 func (t *Turn[S]) warnOfDroppedChange(ctx context.Context) {
-	if isResolved, err := t.resolvesConflict(ctx); err == nil && !isResolved && t.record.isOwing() {
-		t.ownership.warn(skippedCommit, t.repeats.Path, t.repeats.Txn)
+	c := t.record.owedConflict()
+	if c == nil {
+		return
+	}
+	if isResolved, err := t.resolvesConflict(ctx); err == nil && !isResolved {
+		t.ownership.warn(skippedCommit, c.Path, c.Txn)
+	}
+}
+
+// nextRecord returns the record for the attempt that begins.
+func (t *ownership[S]) nextRecord() *attemptRecord {
+	cause := t.served.cause()
+	if t.record == nil {
+		t.record = t.records.get(t.cfg.Name)
+		if t.record == nil || !t.record.isResumedBy(t.startVersion, cause) {
+			t.records.remove(t.cfg.Name)
+			t.record = &attemptRecord{}
+		}
+	}
+	t.record.beginAttempt(cause)
+	return t.record
+}
+
+// endRecord forgets the attempts of a step that has succeeded.
+func (t *ownership[S]) endRecord() {
+	t.record = nil
+	t.records.remove(t.cfg.Name)
+}
+
+// suspendRecord prepares the record of an unfinished step for the next ownership.
+func (t *ownership[S]) suspendRecord() {
+	if t.record != nil {
+		t.record.suspend(t.claim.Agent().Head())
 	}
 }
 
@@ -115,7 +152,10 @@ func (t *Turn[S]) warnOfDroppedChange(ctx context.Context) {
 // the state lock.
 func (t *ownership[S]) rewind(ctx context.Context, turn *Turn[S]) error {
 	t.cfg.Logger.DebugContext(ctx, "agent: a step is repeated after a conflict", "agent", t.cfg.Name, "txn", turn.conflict.Txn, "field", turn.conflict.Path)
-	if err := t.saveFinished(ctx); err != nil { // also resolves a save of the step whose outcome is unknown
+	err := t.saveFinished(ctx) // also resolves a save of the step whose outcome is unknown
+	hasProgress := turn.record.conflicted(turn.conflict)
+	t.records.put(t.cfg.Name, turn.record)
+	if err != nil {
 		return err
 	}
 	if err := t.resetState(ctx); err != nil {
@@ -127,7 +167,7 @@ func (t *ownership[S]) rewind(ctx context.Context, turn *Turn[S]) error {
 		t.returned = slices.Concat(turn.unsaved.taken(), t.returned)
 	}
 	t.commits.resume(t.claim, t.claim.Agent().Head())
-	t.repeat = &repeat{conflict: turn.conflict, needsBackoff: turn.repeats != nil && !turn.record.hasProgressed(), record: turn.record.next()}
+	t.repeat = &repeat{conflict: turn.conflict, needsBackoff: turn.isRepeat && !hasProgress}
 	return nil
 }
 

@@ -138,7 +138,13 @@ func TestConflict_WithOwnCommits(t *testing.T) {
 	})
 }
 
-// Claim: a step that saves before or after each payment finishes with exact books, and without a backoff.
+// payOrder moves 30 credits and the order's number from ada to the shop.
+func (m *market) payOrder(ctx context.Context, order int) error {
+	_, err := client.TransactJSON(ctx, m.c, client.Txn{}, map[string]int{ada: -30 - order, shop: 30 + order})
+	return err
+}
+
+// Claim: a loop over saved orders, with a fee for each, finishes with exact books and without a backoff.
 func TestConflict_WithOwnCommitsAndSaves(t *testing.T) {
 	for _, savesFirst := range []bool{false, true} {
 		inMarket(t, "Run", func(_ *testing.T, m *market) {
@@ -150,7 +156,7 @@ func TestConflict_WithOwnCommitsAndSaves(t *testing.T) {
 							return err
 						}
 					}
-					if err := m.pay(ctx, ada); err != nil {
+					if err := m.payOrder(ctx, turn.State.Orders); err != nil {
 						return err
 					}
 					turn.State.Credits--
@@ -162,7 +168,7 @@ func TestConflict_WithOwnCommitsAndSaves(t *testing.T) {
 				return agent.Done
 			})
 			m.awaitOrders(ada, 3)
-			m.wantCredits(ada, 7)
+			m.wantCredits(ada, 4)
 			m.wantNoFailure()
 		})
 	}
@@ -174,8 +180,8 @@ func TestConflict_WithRecordedPayments(t *testing.T) {
 		m.openShop()
 		m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
 			for p := turn.State; p.Orders < 3; {
-				if isPaid := p.Credits < 100-31*p.Orders; !isPaid {
-					if err := m.pay(ctx, ada); err != nil {
+				if isPaid := p.Credits < 90-31*p.Orders; !isPaid {
+					if err := m.payOrder(ctx, p.Orders); err != nil {
 						return err
 					}
 				}
@@ -188,7 +194,7 @@ func TestConflict_WithRecordedPayments(t *testing.T) {
 			return agent.Done
 		})
 		m.awaitOrders(ada, 3)
-		m.wantCredits(ada, 7)
+		m.wantCredits(ada, 4)
 		m.wantNoFailure()
 	})
 }
@@ -210,12 +216,107 @@ func TestConflict_WarnsOfASkippedPayment(t *testing.T) {
 	})
 }
 
-// Claim: a step whose every repeat would conflict with a new commit of its own ends with an error.
-func TestConflict_StopsARunawayStep(t *testing.T) {
+// Claim: an endless step that takes a message, subtracts a fee, pays and saves has exact books.
+func TestConflict_InALoopOverMessages(t *testing.T) {
+	inEachMarket(t, func(_ *testing.T, m *market) {
+		m.openShop()
+		for range 3 {
+			m.order(ada)
+		}
+		m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
+			for {
+				if _, err := turn.Message(ctx); err != nil {
+					return err
+				}
+				turn.State.Credits--
+				if err := m.pay(ctx, ada); err != nil {
+					return err
+				}
+				turn.State.Orders++
+				if _, err := turn.Save(ctx); err != nil {
+					return err
+				}
+			}
+		})
+		m.awaitOrders(ada, 3)
+		m.wantCredits(ada, 7)
+		m.wantNoFailure()
+	})
+}
+
+// Claim: a repeat may skip the payment of a completed effect, and request a saved payment with an id again.
+func TestConflict_AfterAPaymentThatCommitsOnce(t *testing.T) {
+	for name, pay := range map[string]func(context.Context, *market, *purseTurn) error{
+		"an effect": func(ctx context.Context, m *market, turn *purseTurn) error { return m.payInEffect(ctx, turn, "pay") },
+		"an id and a save": func(ctx context.Context, m *market, turn *purseTurn) error {
+			_, paid := client.TransactJSON(ctx, m.c, client.Txn{ID: "order-1"}, map[string]int{ada: -30, shop: 30})
+			_, err := turn.Save(ctx)
+			return errors.Join(paid, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMarket(t, "Run", func(_ *testing.T, m *market) {
+				m.openShop()
+				m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
+					paid := pay(ctx, m, turn)
+					turn.State.Credits--
+					turn.State.Orders++
+					return cmp.Or(paid, m.payOrder(ctx, 1), agent.Done)
+				})
+				m.awaitOrders(ada, 1)
+				m.wantCredits(ada, 38)
+				m.wantNoFailure()
+			})
+		})
+	}
+}
+
+// Claim: a step that repeats a save, pays and then fails pays once, with or without a Participant.
+func TestStep_RepeatedSaveKeepsTheCommits(t *testing.T) {
+	for _, votes := range []bool{false, true} {
+		inEachMarket(t, func(_ *testing.T, m *market) {
+			m.openShop()
+			if !votes {
+				m.cfg.Participant.Prepare = nil
+			}
+			m.order(ada)
+			m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
+				m.attempts.Add(1)
+				turn.State.Credits = 1
+				_, saved := turn.Save(ctx)
+				err := errors.Join(saved, tip(ctx, m.c), m.failOnce())
+				turn.State.Orders++
+				return cmp.Or(err, agent.Done)
+			})
+			m.awaitOrders(ada, 1)
+			m.wantAttempts(2)
+			m.wantCredits(shop, 130)
+		})
+	}
+}
+
+// wantRefusal waits for the error of a transaction that would pay again.
+func (m *market) wantRefusal() {
+	m.t.Helper()
+	select {
+	case err := <-m.failures:
+		if !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), "/Credits") {
+			m.t.Errorf("got %v, want ErrInvalid that names the field", err)
+		}
+	case <-time.After(time.Minute):
+		m.t.Fatal("got no error")
+	}
+}
+
+// Claim: a step whose repeat would pay again ends with an error, and has paid once.
+func TestConflict_NeverPaysAgain(t *testing.T) {
 	for name, pay := range map[string]func(context.Context, *market, *purseTurn) error{
 		"a new id in each attempt": func(ctx context.Context, m *market, _ *purseTurn) error {
-			_, err := client.TransactJSON(ctx, m.c, client.Txn{ID: fmt.Sprint(m.attempts.Add(1))}, map[string]int{ada: -30})
+			_, err := client.TransactJSON(ctx, m.c, client.Txn{ID: fmt.Sprint(m.attempts.Load())}, map[string]int{ada: -30, shop: 30})
 			return err
+		},
+		"a new effect in each attempt": func(ctx context.Context, m *market, turn *purseTurn) error {
+			return m.payInEffect(ctx, turn, fmt.Sprint(m.attempts.Load()))
 		},
 		"a new state before each payment": func(ctx context.Context, m *market, turn *purseTurn) error {
 			turn.State.Orders++
@@ -227,25 +328,88 @@ func TestConflict_StopsARunawayStep(t *testing.T) {
 			_, err := turn.Save(ctx)
 			return errors.Join(paid, err)
 		},
+		"a new payload, and a save before the fee": func(ctx context.Context, m *market, turn *purseTurn) error {
+			paid := m.payOrder(ctx, int(m.attempts.Load())-1)
+			_, err := turn.Save(ctx)
+			return errors.Join(paid, err)
+		},
+		"a loop with a local counter": func(ctx context.Context, m *market, turn *purseTurn) error {
+			for range 3 {
+				if err := m.pay(ctx, ada); err != nil {
+					return err
+				}
+				turn.State.Credits--
+				if _, err := turn.Save(ctx); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMarket(t, "Run", func(t *testing.T, m *market) {
+			inMarket(t, "Run", func(_ *testing.T, m *market) {
 				m.openShop()
 				m.run(m.c, "ada", func(ctx context.Context, turn *purseTurn) error {
-					if turn.State.Credits < 0 {
-						return errors.New("the purse is empty")
+					if m.attempts.Add(1) > 3 {
+						return errors.New("too many attempts")
 					}
 					err := pay(ctx, m, turn)
 					turn.State.Credits--
 					return err
 				})
-				if err := <-m.failures; !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), "/Credits") {
-					t.Errorf("got %v, want an error that names the field", err)
-				}
-				m.wantCredits(ada, 40)
+				m.wantRefusal()
+				m.wantCredits(shop, 130)
 			})
 		})
 	}
+}
+
+// Claim: a step with a new payload in each attempt pays once, although a pool or a service retries it, and
+// the served agent gets a deposit in between.
+func TestConflict_NeverPaysAgainInARetry(t *testing.T) {
+	inEachMarket(t, func(_ *testing.T, m *market) {
+		m.openShop()
+		m.run(m.c, "ada", m.handler(func(ctx context.Context, turn *purseTurn) error {
+			err := m.payOrder(ctx, int(m.attempts.Load())-1)
+			turn.State.Credits--
+			return err
+		}))
+		m.order(ada)
+		m.wantRefusal()
+		if m.runner == "Serve" {
+			m.must(nil, m.deposit(1))
+		}
+		if m.runner != "Run" {
+			m.wantRefusal()
+			m.wantRefusal()
+		}
+		m.wantCredits(shop, 130)
+	})
+}
+
+// Claim: a worker forgets a conflict once another worker has completed the step.
+func TestConflict_EndsWithAnotherWorkersSave(t *testing.T) {
+	inMarket(t, "Serve", func(_ *testing.T, m *market) {
+		m.openShop()
+		m.run(m.c, "ada", m.handler(func(ctx context.Context, turn *purseTurn) error {
+			err := m.payOrder(ctx, int(m.attempts.Load())-1)
+			if turn.State.Orders == 0 {
+				turn.State.Credits--
+			}
+			return err
+		}))
+		first := m.order(ada)
+		m.wantRefusal()
+		var other *client.Claim
+		eventually(m.t, "the worker releases the agent", func() bool {
+			other, _ = m.c.Agent(ada).Claim(m.t.Context())
+			return other != nil
+		})
+		m.must(other.SaveJSON(m.t.Context(), purse{Orders: 1}, client.Consume(first.Number), client.Overwrite()))
+		m.must(nil, other.Release(m.t.Context()))
+		m.order(ada)
+		m.awaitOrders(ada, 2)
+	})
 }
 
 // Claim: the steps of a wallet that gets 20 commits per second finish, although they subtract a fee after a

@@ -109,7 +109,7 @@ func TestTurnSave_IsNoHang(t *testing.T) {
 		// This ownership has a nil semaphore for saves, so every save blocks until its context
 		// ends.
 		owner := &ownership[int]{runner: &runner[int]{cfg: &cfg, client: c, tracker: v}, lock: &stateLock{}, ctx: over}
-		turn := &Turn[int]{State: new(int), ownership: owner}
+		turn := &Turn[int]{State: new(int), ownership: owner, record: &attemptRecord{}}
 		v.beginStep()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

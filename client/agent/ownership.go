@@ -68,6 +68,12 @@ type ownership[S any] struct {
 	// must get again. Only the step goroutine accesses both.
 	repeat   *repeat
 	returned []hawser.Message
+	// record belongs to the step that has begun and not succeeded, or is nil. Only the step goroutine accesses it.
+	record *attemptRecord
+	// startVersion is the version that was restored.
+	startVersion uint64
+	// savedHash is the hash of the state that was last restored or saved. The saving semaphore guards it.
+	savedHash hawser.Hash
 }
 
 // pendingSave holds the results of completed steps that are not saved yet.
@@ -105,6 +111,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), lock: newStateLock(), inbox: make(chan delivery),
 		ctx: owned, quit: cancel, state: found.state, unknown: found.unknown,
 		saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
+		startVersion: found.version, savedHash: found.hash,
 	}
 	if found.isNew { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
 		t.kept.version = found.version
@@ -131,6 +138,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 // runSteps runs the steps from a restored version, and saves them.
 func (t *ownership[S]) runSteps(ctx, owned context.Context, version uint64) error {
 	t.commits.resume(t.claim, version)
+	defer t.suspendRecord()
 	if err := t.steps(ctx, owned); err != nil {
 		if errors.Is(context.Cause(owned), ErrStopping) && !t.hasUnsaved() {
 			return nil
@@ -235,15 +243,12 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 		err = turn.misuse
 	}
 	if turn.mustRepeat(err) {
-		if !turn.record.hasDiverged() {
-			turn.hasFailed.Store(true)
-			t.tracker.endStep(false)
-			defer turn.resetStream(owned)
-			err = t.rewind(working, turn)
-			unlock = err == nil
-			return false, err
-		}
-		err = turn.divergence()
+		turn.hasFailed.Store(true)
+		t.tracker.endStep(false)
+		defer turn.resetStream(owned)
+		err = t.rewind(working, turn)
+		unlock = err == nil
+		return false, err
 	}
 	err = turn.commitStream(working, err)
 	done = isDone(err)
@@ -267,6 +272,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	}
 	turn.hasSucceeded.Store(true)
 	turn.warnOfDroppedChange(working)
+	t.endRecord()
 	t.warnOfSkipped()
 	if err := t.settle(working, turn); err != nil {
 		return false, err
@@ -409,7 +415,7 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	defer done()
 	turn.closeOpen()
 	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, t.served.saveOptions(true), turn.opts, commit), carried: len(turn.opts), load: turn.load}
-	a.keepsCommits = turn.repeatsSave(data)
+	a.keepsCommits = turn.repeatsSave(data, f)
 	if !a.keepsCommits {
 		consumed := turn.load.consumed
 		a.onExecuted = func() {
@@ -496,6 +502,7 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 				a.onExecuted()
 			}
 			t.keep(v.Number, a.state)
+			t.savedHash = v.SHA256
 			t.served.saved(v)
 			t.saved(a.finished, v)
 			return v, nil

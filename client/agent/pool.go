@@ -123,8 +123,9 @@ type poolRunner[S any] struct {
 	// level counts the supervisor's requests to shed load. It is reset to 0 once the pool has
 	// lowered Max, its limit on agents, accordingly. soft is true if this process may run more than
 	// Max agents when the other members have no capacity.
-	level int
-	soft  bool
+	level   int
+	soft    bool
+	records attemptRecords
 }
 
 // serve runs agents under one lease until the lease is lost or ctx ends.
@@ -336,7 +337,7 @@ func (f *poolRunner[S]) runOne(ctx context.Context, name string, m *pooledAgent,
 		return fmt.Errorf("agent %q: Pool.New returned a nil step", name)
 	}
 	r := &runner[S]{
-		cfg: &cfg, client: f.client, step: step, claim: m.claim, pooled: m,
+		cfg: &cfg, client: f.client, step: step, claim: m.claim, pooled: m, records: &f.records,
 		isRestart: isRestart, isLater: f.isLater, restoring: permit{semaphore: f.restoring},
 	}
 	defer r.restoring.End()

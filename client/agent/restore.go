@@ -20,6 +20,8 @@ type restored[S any] struct {
 	decoded[S]
 
 	version uint64
+	// hash is the hash of the stored state, or zero if it is unknown.
+	hash    hawser.Hash
 	effects []hawser.Effect
 	// isNew is true if the state comes from Config.New.
 	isNew bool
@@ -54,7 +56,7 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		state, err := r.decode(ctx, head)
 		if err == nil {
 			r.endRestore(head.Version.Number)
-			return restored[S]{decoded: state, version: head.Version.Number, effects: head.Effects}, nil
+			return restored[S]{decoded: state, version: head.Version.Number, hash: head.Version.SHA256, effects: head.Effects}, nil
 		}
 		bad = err
 	}

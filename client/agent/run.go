@@ -203,7 +203,8 @@ func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[
 	limits, leave := startLimitsOf(c)
 	defer leave()
 	return run(ctx, &runner[S]{
-		cfg: &cfg, client: c, step: step,
+		records: new(attemptRecords),
+		cfg:     &cfg, client: c, step: step,
 		claiming: permit{semaphore: limits.claiming}, restoring: permit{semaphore: limits.restoring}, lookups: &limits.lookups,
 	})
 }
@@ -286,6 +287,8 @@ type runner[S any] struct {
 	tracker  *statusTracker
 	reporter client.Reporter
 	commits  stepCommits
+	// records is shared by the runners of one pool or service.
+	records *attemptRecords
 	// stateSize is the size of the state that was last decoded or encoded, in bytes.
 	stateSize atomic.Int64
 	// warned holds the subjects of the logged warnings. The state lock guards it.

@@ -93,6 +93,7 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 	defer agents.Wait()
 	defer stop()
 	slots := newSlots(s.Concurrency)
+	records := new(attemptRecords)
 	recipients := newRecipients(c.Namespace(), s.Prefix, s.Config.Logger)
 	for {
 		free := slots.awaitFree(ctx)
@@ -108,7 +109,7 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 			release := slots.take(a)
 			agents.Go(func() {
 				defer release()
-				s.activate(ctx, c, a, step)
+				s.activate(ctx, c, a, step, records)
 			})
 		}
 	}
@@ -154,7 +155,7 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, topic string, 
 }
 
 // activate runs the steps or the votes of a due agent, and releases the agent.
-func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S]) {
+func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S], records *attemptRecords) {
 	due, cfg := a.DueClaim, s.Config
 	if due.Topic == hawser.TopicVotes && !a.isForVotes() { // the agent's own label names that topic
 		releaseFor(ctx, due.Claim, maxRetry)
@@ -169,7 +170,7 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activati
 	// goroutine that detects the hang, or this goroutine when the run returns.
 	var once sync.Once
 	a.end = func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
-	a.end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step), claim: due.Claim, served: a}))
+	a.end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step), claim: due.Claim, served: a, records: records}))
 }
 
 // end releases an agent whose steps ended with err. It first postpones an agent that would otherwise be

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/client/internal/stepping"
+	"github.com/hawserdb/hawser/internal/abortreason"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -152,14 +153,11 @@ func (t *Turn[S]) transactOnce(ctx context.Context, txn stepping.Txn) (hawser.Tx
 	}
 }
 
-// reasonAbandoned is the reason with which a save aborts the undecided transactions of an earlier claim's step.
-const reasonAbandoned = "the step that began it has lost its agent, and will not be repeated"
-
 // isStaleStep reports whether err means that a transaction cannot commit only because its step was saved, or
 // its claim has ended.
 func isStaleStep(err error) bool {
 	if aborted, ok := errors.AsType[*hawser.TxnAbortedError](err); ok {
-		return aborted.Txn.Reason == reasonAbandoned
+		return aborted.Txn.Reason == abortreason.Abandoned
 	}
 	if _, isUnknown := errors.AsType[*hawser.UnknownTxnError](err); isUnknown {
 		return false
@@ -208,17 +206,31 @@ func (t *Turn[S]) identify(ctx context.Context, txn stepping.Txn) (identity wire
 	return identity, giveBack, nil
 }
 
-// send sends a transaction that has an id or an identity, and records its outcome.
-func (t *Turn[S]) send(ctx context.Context, txn stepping.Txn, identity *wire.Step) (hawser.TxnInfo, error) {
+// send sends a transaction that has an id or an identity, unless it may repeat an earlier attempt's commit.
+func (t *Turn[S]) send(ctx context.Context, txn stepping.Txn, identity *wire.Step) (info hawser.TxnInfo, err error) {
+	if t.step.Aside == nil || t.hasSucceeded.Load() { // no conflict can repeat the step
+		return txn.Send(ctx, identity)
+	}
 	key := txnKey{id: txn.ID, digest: txn.Digest()}
 	if identity != nil {
 		key.scope = identity.Scope
 		key.occurrence = identity.Occurrence
 	}
-	if !t.record.hasCommitted(key) { // an earlier commit is returned at once, and needs no vote
+	agents := make([]string, len(txn.Agents))
+	for i, id := range txn.Agents {
+		agents[i] = id.String()
+	}
+	slices.Sort(agents)
+	end, isRepeat, conflict := t.record.admit(key, &recordedTxn{agents: agents, isInEffect: txn.Scope.Effect != ""})
+	if conflict != nil {
+		return info, t.refusal(conflict)
+	}
+	defer func() { end(info, err) }()
+	if identity != nil && t.hasFailed.Load() { // the attempt has ended before the call was recorded
+		return info, t.checkRunning()
+	}
+	if !isRepeat { // an earlier commit is returned at once, and needs no vote
 		defer t.yield()()
 	}
-	info, err := txn.Send(ctx, identity)
-	t.record.add(key, txnOutcome{hasCommitted: err == nil, isRepeated: info.Repeated, isOwn: slices.Contains(txn.Agents, t.step.Agent)})
-	return info, err
+	return txn.Send(ctx, identity)
 }

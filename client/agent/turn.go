@@ -59,19 +59,18 @@ type Turn[S any] struct {
 	// conflict is the step's first conflict with a commit, or nil. isRejected is set once it has prevented a save.
 	conflict   *conflictError
 	isRejected bool
-	// repeats is the conflict that has ended the previous attempt of the step, or nil.
-	repeats     *conflictError
+	// isRepeat is set if a conflict has ended the previous attempt of the step, under this ownership.
+	isRepeat    bool
 	record      *attemptRecord
 	withholding withholding
 }
 
 // newTurn returns the turn of the next step, or of the repeat after a conflict. The caller holds the state lock.
 func (t *ownership[S]) newTurn() *Turn[S] {
-	turn := &Turn[S]{State: t.state, ownership: t, record: &attemptRecord{}}
+	turn := &Turn[S]{State: t.state, ownership: t, record: t.nextRecord()}
 	turn.logCarrier = deflog.Carry(t.cfg.Logger)
 	if t.repeat != nil {
-		turn.repeats = t.repeat.conflict
-		turn.record = t.repeat.record
+		turn.isRepeat = true
 		turn.withholding.left = maxWithheld
 		t.repeat = nil
 	}
@@ -127,7 +126,8 @@ func (t *Turn[S]) Unreflected() []hawser.Effect { return slices.Clone(t.ownershi
 
 // Save saves the current state in the middle of the step, and commits the messages that were
 // consumed and sent so far, and the streamed chunks. A repeat of the step begins at the top with that
-// state, and does not find the step's earlier commits. After a conflict (see [Turn.Wait]), Save returns an
+// state, and does not find the step's earlier commits, unless the save has changed nothing and preceded the
+// attempt's first message and transaction. After a conflict (see [Turn.Wait]), Save returns an
 // error, and the step is repeated even if it ignores that error.
 func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	if err := t.checkNotWaiting(); err != nil {

@@ -31,7 +31,8 @@ import (
 // The first committer wins. If the step changes a field that a commit has changed during a wait, or writes
 // to a part that a commit has replaced, the step is not saved, and runs again from the saved state. That is
 // no failure, but a second conflict in a row causes a backoff. So that it finishes, the repeat withholds its
-// votes in Wait for up to 5 s in all, except while it waits for an answer or a transaction.
+// votes in Wait for up to 5 s in all, except while it waits for an answer or a transaction. A transaction
+// with which the repeat may pay again is not sent, and fails with [hawser.ErrInvalid].
 //
 // The call must not access the state, and must not use any method of the turn except Effect, Ask,
 // Stream and Progress. Wait returns the call's error, or the reason that the step cannot continue.

@@ -12,14 +12,12 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/step"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/abortreason"
 	"github.com/hawserdb/hawser/txn"
 )
 
-// The reasons for which the machine aborts the transaction of a step.
-const (
-	reasonReplaced  = "a repeat of its step has begun it again"
-	reasonAbandoned = "the step that began it has lost its agent, and will not be repeated"
-)
+// reasonReplaced is the reason with which a repeat aborts the undecided transaction of an earlier attempt.
+const reasonReplaced = "a repeat of its step has begun it again"
 
 // StepCall is the place of a transaction in an agent's step. Together with the participants and their
 // payloads, it identifies the transaction in every repeat of that step.
@@ -152,7 +150,7 @@ func (c Txns) abortIfAbandoned(t *table.Txn) error {
 	if err != nil || hasEntry || a.Epoch == t.Step.Epoch {
 		return err
 	}
-	_, err = c.Step(t, txn.Decide{Reason: reasonAbandoned})
+	_, err = c.Step(t, txn.Decide{Reason: abortreason.Abandoned})
 	return err
 }
 
