@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -24,41 +23,60 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// changeState checks that the next owner gets the state that a step has left, or that a warning names a
-// field.
+// hasPrivatePart reports whether JSON would lose a part of a generated value.
+func hasPrivatePart(value any) bool { return strings.Contains(fmt.Sprintf("%+v", value), "part:") }
+
+// isRefusal reports whether err refuses a value, and names its private part.
+func isRefusal(err error) bool {
+	return errors.Is(err, hawser.ErrInvalid) && strings.Contains(err.Error(), ".part")
+}
+
+// changeState checks that the next owner gets the state that a step has left, or that the step fails.
 func (p *program[S]) changeState() {
 	value, first := p.generate(p.rng), p.process
-	p.do("the change of the state", func(_ context.Context, t *agent.Turn[S]) error {
+	change := func(_ context.Context, t *agent.Turn[S]) error {
 		*t.State = value
 		return nil
-	})
+	}
+	if hasPrivatePart(value) {
+		p.assign(change)
+		p.await("the refusal of the state", func() bool {
+			_, failures := first.reported()
+			return slices.ContainsFunc(failures, isRefusal)
+		})
+		p.task.Store(nil)
+		p.restart()
+		return
+	}
+	p.do("the change of the state", change)
 	p.restart()
 	var restored atomic.Value
 	p.do("the next owner", func(_ context.Context, t *agent.Turn[S]) error {
 		restored.Store(fmt.Sprint(*t.State))
 		return nil
 	})
-	p.checkRestored(first, "a step", value, restored.Load())
+	p.checkRestored("a step", value, restored.Load())
 }
 
 // saveJSON is like changeState for a direct save.
 func (p *program[S]) saveJSON() {
-	value, proc := p.generate(p.rng), p.dial()
-	a := proc.client.Agent(p.newName())
-	p.check(client.SaveJSON(p.t.Context(), a, value))
-	reader := p.dial()
-	if reflect.TypeFor[S]().Kind() == reflect.Interface { // the value is typed, so only its reader can know that it changes
-		reader = proc
+	value, name := p.generate(p.rng), p.newName()
+	v, err := client.SaveJSON(p.t.Context(), p.dial().client.Agent(name), value)
+	if hasPrivatePart(value) {
+		if !isRefusal(err) {
+			p.t.Fatalf("SaveJSON of %#v returned %v, want a refusal", value, err)
+		}
+		return
 	}
-	restored, err := client.RestoreJSON[S](p.t.Context(), reader.client.Agent(a.ID().Name))
+	p.check(v, err)
+	restored, err := client.RestoreJSON[S](p.t.Context(), p.dial().client.Agent(name))
 	p.check(restored, err)
-	p.checkRestored(proc, "SaveJSON", value, restored)
+	p.checkRestored("SaveJSON", value, restored)
 }
 
-func (p *program[S]) checkRestored(proc *process, by string, saved, restored any) {
-	warnings, _ := proc.reported()
-	if differs := fmt.Sprint(saved) != fmt.Sprint(restored); differs != strings.Contains(warnings, "field=") {
-		p.t.Fatalf("%s saved %#v, and a restore returned %v; warnings: %q", by, saved, restored, warnings)
+func (p *program[S]) checkRestored(by string, saved, restored any) {
+	if fmt.Sprint(saved) != fmt.Sprint(restored) {
+		p.t.Fatalf("%s saved %#v, and a restore returned %v", by, saved, restored)
 	}
 }
 
