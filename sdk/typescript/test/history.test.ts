@@ -84,7 +84,8 @@ test("run goes back to a version that it can use", async () => {
       const other = hawser.agent(`foreign/${i}/${head}`);
       await other.save({ steps: 7 });
       await other.save(state, { schema });
-      if (head === 3) await other.save({ steps: -1 }); // the rollback of this version does not pass version 2
+      // The rollback of this version does not pass version 2.
+      if (head === 3) await other.save({ steps: -1 }, { schema: "" });
       await assert.rejects(run(other.name), { code: "schema", message });
       assert.equal((await other.show()).head, aged.version(head));
     }
