@@ -131,7 +131,7 @@ func TestTransact_CommitsOrAborts(t *testing.T) {
 			return told["yes-2 a"] == aged.Expand("committed <v5>;") && told["yes-2 b"] == aged.Expand("committed <v4>;") &&
 				told["no-1 b"] == "" && (told["no-1 a"] == "rolled back;")
 		})
-		if _, err := owns["a"].Save(t.Context(), []byte("free again")); err != nil {
+		if _, err := owns["a"].Save(t.Context(), []byte("free again"), client.ExpectVersion(aged.Version(5))); err != nil {
 			t.Error(err)
 		}
 		awaitDone(t, c, "yes-2")

@@ -57,11 +57,13 @@ func TestStepTransaction(t *testing.T) {
 		repeat("effect/a,b", first)
 		save("Keep-Commits: true", "Forget-Scope: other, effect%2Fa%2Cb")
 		repeat("effect/c", second)
+		a.call("POST", "/v1/transactions", request("effect/a,b")).want(t, 412, "conflict")
+		after += 2
 		pay("effect/a,b")
 
 		save()
 		a.call("POST", "/v1/transactions", request("effect/c")).want(t, 412, "conflict")
-		after += 3
+		after++
 		pay("effect/c")
 		a.call("POST", "/v1/transactions", request("")).want(t, 400, "invalid")
 	})
