@@ -89,7 +89,7 @@ def test_a_rollback_passes_no_version_of_another_build(
 ) -> None:
     agent.save(Count(7))
     agent.save(state, schema=schema)
-    agent.save(Count(-1))
+    agent.save(Count(-1), schema="")
     with pytest.raises(HawserError, match=f"version {aged.version(2)} .* {problem}"):
         hawser.run(agent.name, lambda _: Done, start=Count(0), check=lambda state: state.steps > 0)
     assert agent.show().head == aged.version(3)

@@ -191,10 +191,11 @@ def test_each_call_asks_its_own_question(hawser: testing.Server, agent: Agent) -
             return asyncio.gather(*(turn.ask(manager.name, "?", timeout=timeout) for _ in range(2)))
 
         if not attempts:
-            calls = ask(None)
+            calls = [asyncio.create_task(turn.ask(manager.name, "?")) for _ in range(2)]
             await asyncio.to_thread(until, lambda: len(manager._inbox(0, 0)) == 2)
-            calls.cancel()
-            await asyncio.gather(calls, return_exceptions=True)
+            for call in calls:
+                call.cancel()
+            await asyncio.wait(calls)
             assert await ask(0) == [None, None]
             assert len(manager._inbox(0, 0)) == 2
             await asyncio.to_thread(hawser.run, manager.name, answer_one, start={})
