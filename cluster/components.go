@@ -63,7 +63,7 @@ func (n *Node) openComponents() error {
 		StorageFull: n.storageFull.Load, Held: n.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
 		ElectionReason: n.electionReason, IsLevelRising: func() bool { return n.upgrade().IsRising() },
 		IsLevelDue: func() bool { u := n.upgrade(); return u.Due() > u.Level },
-		Distance: func() time.Duration { return n.reads.Distance() }, SyncTime: n.machine.Disk().Pacer.SyncTime,
+		Distance:   func() time.Duration { return n.reads.Distance() }, SyncTime: n.machine.Disk().Pacer.SyncTime,
 	})
 	n.replica.proposer = n.proposer
 	n.replica.history = n.newMemberRecorder()
