@@ -45,6 +45,7 @@ class Relay:
 
     def __init__(self, node: str = "") -> None:
         self.faults: list[Any] = []
+        self.faulty_path = ""  # only requests whose path begins with it get the faults
         self.requests: list[dict[str, str]] = []
         self.delay = 0.0  # seconds for each request
         # Called before each request is forwarded.
@@ -66,7 +67,8 @@ class Relay:
                     self.close_connection = True
                     # Otherwise the request could be executed during a later part of the test.
                     return None
-                fault = relay.faults.pop(0) if relay.faults else None
+                is_faulty = relay.faults and self.path.startswith(relay.faulty_path)
+                fault = relay.faults.pop(0) if is_faulty else None
                 if callable(fault):
                     fault()
                     fault = "page"

@@ -325,6 +325,7 @@ def test_a_save_with_an_unknown_outcome_is_not_given_up(hawser, agent, monkeypat
     def step(turn):
         steps.append(turn.receive().json())
         turn.send(hub.name, "hello")
+        relay.faulty_path = "/v1/save-all"  # the worker makes other requests meanwhile
         relay.faults = ["lose", *[json.dumps(full).encode()] * 2]
         turn.save()
         saved.set()
@@ -339,6 +340,7 @@ def test_a_save_with_an_unknown_outcome_is_not_given_up(hawser, agent, monkeypat
     ):
         assert saved.wait(TTL)
     assert steps == ["go"]
+    assert not relay.faults
     assert len(hub._inbox(0, 0)) == 1
 
 
