@@ -4,10 +4,6 @@
 package gateway
 
 import (
-	"bytes"
-	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,35 +11,26 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// requiredFile returns the path of the recording that lists the required parameters and keys of a
-// release's HTTP API. The recording is derived from the release's openapi.json.
-func requiredFile(commit string) string {
-	return filepath.Join("testdata", "required", commit+".txt")
-}
+// requiredFile names the recording of the required parameters and keys of a release's HTTP API.
+const requiredFile = "required.txt"
 
-// Claim: the current HTTP API requires no parameter, body or key that was optional or absent in a
-// release.
+// Claim: the HTTP API requires no parameter, body or key that was optional or absent in the
+// previous release.
 func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
 	now := listRequired(readOpenAPI(t, description))
 	if compat.Writing() {
-		if err := os.WriteFile(requiredFile(compat.Recording()), now.text(), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		compat.WriteWire(t, requiredFile, now.lines())
 		return
 	}
-	for commit, was := range releasedRequirements(t) {
-		for _, added := range now.addedSince(was) {
-			t.Errorf("%s is required, but commit %s did not require it; make it optional", added, commit)
-		}
+	for _, added := range now.addedSince(previousRequirements(t)) {
+		t.Errorf("%s is required, but the previous release did not require it; make it optional", added)
 	}
 }
 
-// Claim: the comparison with each release detects anything that has become required. Method: the
-// test modifies openapi.json.
+// Claim: the comparison detects anything that has become required. Method: the test modifies
+// openapi.json.
 func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
-	if compat.Writing() {
-		return // skip while this run records a release's API, because the recorded files are incomplete
-	}
+	was := previousRequirements(t)
 	require := func(schema, key string) func(*httpLister) {
 		return func(l *httpLister) {
 			s := l.Components.Schemas[schema]
@@ -66,16 +53,9 @@ func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
 	} {
 		l := readOpenAPI(t, description)
 		change(l)
-		for commit, was := range releasedRequirements(t) {
-			if added := listRequired(l).addedSince(was); !slices.Contains(added, want) {
-				t.Errorf("commit %s: found %q, want %q", commit, added, want)
-			}
+		if added := listRequired(l).addedSince(was); !slices.Contains(added, want) {
+			t.Errorf("found %q, want %q", added, want)
 		}
-	}
-	// Check a known case: release 0.2.0 required a JSON key that release 0.1.0 did not have.
-	releases := releasedRequirements(t)
-	if added := releases["8fa9f673"].addedSince(releases["bc06c10a"]); !slices.Equal(added, []string{"PUT /v1/limits body: saves"}) {
-		t.Errorf("from 0.1.0 to 0.2.0: found %q", added)
 	}
 }
 
@@ -112,9 +92,7 @@ func listRequired(l *httpLister) requirements {
 					all[route] = append(all[route], p.In+"."+p.Name)
 				}
 			}
-			// The openapi.json of release 0.1.0 does not state whether a body is required, so treat
-			// a missing value as required.
-			if body := op.RequestBody; body.Content != nil && (body.Required == nil || *body.Required) {
+			if op.RequestBody.Required {
 				all[route] = append(all[route], "body")
 			}
 			for _, body := range op.RequestBody.Content {
@@ -140,26 +118,22 @@ func (r requirements) addedSince(was requirements) (added []string) {
 	return added
 }
 
-// text returns one line "WHERE: NAME NAME" for each route and object.
-func (r requirements) text() []byte {
-	var text bytes.Buffer
-	for _, where := range slices.Sorted(maps.Keys(r)) {
-		text.WriteString(strings.TrimSpace(where+": "+strings.Join(slices.Sorted(slices.Values(r[where])), " ")) + "\n")
+// lines returns one line "WHERE: NAME NAME" for each route and object.
+func (r requirements) lines() []string {
+	var lines []string
+	for where, names := range r {
+		lines = append(lines, strings.TrimSpace(where+": "+strings.Join(slices.Sorted(slices.Values(names)), " ")))
 	}
-	return text.Bytes()
+	return lines
 }
 
-// releasedRequirements returns the requirements of every release with an HTTP API, by commit.
-func releasedRequirements(t *testing.T) map[string]requirements {
+// previousRequirements returns the requirements of the previous release.
+func previousRequirements(t *testing.T) requirements {
 	t.Helper()
-	releases := map[string]requirements{}
-	for _, file := range compat.Files(t, "http.txt") {
-		r := requirements{}
-		for line := range strings.Lines(string(compat.Read(t, requiredFile(compat.Commit(file))))) {
-			where, names, _ := strings.Cut(line, ":")
-			r[where] = strings.Fields(names)
-		}
-		releases[compat.Commit(file)] = r
+	r := requirements{}
+	for line := range strings.Lines(string(compat.ReadWire(t, requiredFile))) {
+		where, names, _ := strings.Cut(line, ":")
+		r[where] = strings.Fields(names)
 	}
-	return releases
+	return r
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: a program that was written for the released HTTP API still works. Method: the test derives
-// one line from each route, parameter, status, error code and field in openapi.json, and compares
-// the lines with those of the releases. TestReference_OpenAPI checks that openapi.json matches the
+// Claim: the previous release's clients still work with the HTTP API. Method: the test derives one
+// line from each route, parameter, status, error code and field in openapi.json, and compares the
+// lines with those of that release. TestReference_OpenAPI checks that openapi.json matches the
 // handlers.
 func TestReleased_HTTP(t *testing.T) {
-	compat.Keep(t, "http.txt", listHTTP(t, description))
+	compat.Wire(t, "http.txt", listHTTP(t, description))
 }
 
 // Claim: the comparison detects exactly the changes that break programs.
@@ -64,7 +64,7 @@ type httpSchema struct {
 
 // httpMessage is a request's body, or a response.
 type httpMessage struct {
-	Required    *bool
+	Required    bool
 	Description string
 	Headers     map[string]any
 	Content     map[string]struct{ Schema httpSchema }

@@ -38,7 +38,32 @@ job_version() { # the version in all manifests, from cmd/hawser/version.go
 	"$PYTHON" deploy/packaging/manifests.py
 }
 
-job_recordings() { # the API and the data of the checked-out release, in internal/testutil/compat/testdata
+job_api() { # the lists of the API, in internal/testutil/compat/api; ONLY selects go, python or typescript
+	local language package
+	for language in ${ONLY:-go python typescript}; do
+		case $language in
+		go)
+			"$GO" test -count=1 -vet=off -run '^TestReleased_(GoAPI|CommandLine|ExitCodes)$' ./internal/testutil/repotest ./cmd/hawser -args -api.write
+			;;
+		python)
+			use_python sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt
+			PYTHONPATH=sdk/python/src "$python" -B sdk/python/tests/released.py
+			;;
+		typescript)
+			bash scripts/install-npm-packages.sh
+			for package in sdk/typescript sdk/typescript-*; do
+				(cd "$package" && npm run prepack && node ../typescript/dist/test/released.js --write)
+			done
+			;;
+		*)
+			echo "ONLY=$language is unknown; choose go, python or typescript" >&2
+			exit 2
+			;;
+		esac
+	done
+}
+
+job_recordings() { # the wire and the data of the checked-out release, in internal/testutil/compat
 	bash scripts/record-release.sh "$PYTHON_DIR"
 }
 

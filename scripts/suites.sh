@@ -81,6 +81,14 @@ job_source() { # the modules are tidy, and the generated code is current
 	echo "the generated code is up to date"
 }
 
+job_api() { # the lists of the API are complete, as they must be in a release (needs Node.js)
+	make generate NAME=api ONLY=
+	if ! git diff --stat --exit-code HEAD -- internal/testutil/compat/api; then
+		echo "the lists of the API were out of date: review the changes and commit them" >&2
+		exit 1
+	fi
+}
+
 job_cross() { # hawser and the client's tests compile for macOS and Windows
 	local target
 	"$GO" -C tools build -o "$TOOLS_DIR/crosscheck" ./crosscheck

@@ -17,13 +17,13 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: scripts that were written for a release still work. Method: record a line for each
+// Claim: scripts that use the listed commands still work. Method: compare a line for each
 // command, flag name, environment variable and JSON key.
 func TestReleased_CommandLine(t *testing.T) {
 	testutil.Medium(t)
 	testutil.SkipUnderRace(t)
 	t.Parallel()
-	compat.Keep(t, "cli.txt", append(listCommands(newApp(&cmdutil.Env{}).Commands), listKeys(t)...))
+	compat.API(t, "cli.txt", append(listCommands(newApp(&cmdutil.Env{}).Commands), listKeys(t)...))
 }
 
 // Claim: each error code, and each reason for which a node halts, keeps its exit code.
@@ -35,7 +35,7 @@ func TestReleased_ExitCodes(t *testing.T) {
 	for reason := halt.Directory; !strings.HasPrefix(reason.String(), "reason "); reason++ {
 		lines = append(lines, fmt.Sprintf("stop %q ends with %d", reason, cmdutil.ExitCode(&halt.Error{Reason: reason})))
 	}
-	compat.Keep(t, "exit-codes.txt", lines)
+	compat.API(t, "exit-codes.txt", lines)
 }
 
 // listCommands lists each command under its name and its aliases, because a script may use any of them.

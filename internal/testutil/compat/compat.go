@@ -1,10 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package compat checks the current build against earlier releases. Each released commit has a
-// directory of recordings in internal/testutil/compat/testdata. A list there has one line per
-// compatibility promise, such as a function, a flag or a message field. Later versions must keep
-// every line, so a list omits the lines of earlier releases; up to 0.3.0, lists repeat them.
+// Package compat checks the current build against the listed API and against releases. A list has
+// one line per promise, such as a function, a flag or a message field. The lists and recordings are
+// in three folders:
+//
+//   - api has the lists of today's API. "make generate NAME=api" regenerates them.
+//   - wire has the protocols of the previous release, whose nodes and clients work beside ours.
+//   - testdata has the data of every release, and the commands and rules that its log can contain.
+//     A list there omits the lines of earlier releases; up to 0.3.0, lists repeat them.
 //
 // "make generate NAME=recordings" records the checked-out commit. Never edit a recording.
 package compat

@@ -11,26 +11,12 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: a program written against the released packages still compiles. Method: compare one line
-// per exported name, taken from the compiler's export data.
+// Claim: a program written against the listed API still compiles. Method: compare one line per
+// exported name, taken from the compiler's export data.
 func TestReleased_GoAPI(t *testing.T) {
 	t.Chdir(root)
-	lines := listAPI(t)
-	for _, line := range slices.Clone(lines) {
-		if former := formerNames.Replace(line); former != line {
-			lines = append(lines, former)
-		}
-	}
-	compat.Keep(t, "go.txt", lines)
+	compat.API(t, "go.txt", listAPI(t))
 }
-
-// formerNames maps exported types to the unexported names under which a release recorded them. No
-// program could refer to those names.
-var formerNames = strings.NewReplacer(
-	"client.EffectRunner", "client.effectRunner",
-	"client.MessageSender", "client.messageSender",
-	"client.QuestionAsker", "client.questionAsker",
-)
 
 // Claim: the comparison reports exactly the breaking changes.
 func TestReleased_GoAPIFindsBreaks(t *testing.T) {

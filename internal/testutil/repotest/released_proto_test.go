@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: clients and nodes of a released version can communicate with those of this version.
+// Claim: clients and nodes of the previous release can communicate with those of this version.
 // Method: compare one line for each field, enum value and call in the generated code.
 func TestReleased_Protocol(t *testing.T) {
 	var lines []string
@@ -30,7 +30,7 @@ func TestReleased_Protocol(t *testing.T) {
 			return true
 		})
 	}
-	compat.Keep(t, "proto.txt", lines)
+	compat.Wire(t, "proto.txt", lines)
 }
 
 // Claim: removed or changed fields, enum values and calls are reported, and additions are not.

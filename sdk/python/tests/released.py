@@ -1,11 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Lists what the package offers to programs, and compares it with the released lists.
+"""Lists what the package offers to programs, and compares it with the lists of the API.
 
-Those lists are in internal/testutil/compat/testdata.
-
-``python tests/released.py COMMIT`` records a release. It needs the frameworks.
+Those lists are in internal/testutil/compat/api. ``python tests/released.py`` regenerates them,
+and needs the frameworks.
 """
 
 from __future__ import annotations
@@ -20,7 +19,8 @@ import textwrap
 from pathlib import Path
 
 RECORDINGS = Path(__file__).parents[3] / "internal/testutil/compat/testdata"
-# The public modules, by recording file. A module's API is its __all__, or else its own classes and
+LISTS = RECORDINGS.with_name("api")
+# The public modules, by list. A module's API is its __all__, or else its own classes and
 # functions.
 MODULES = {
     "python.txt": ["", ".aio", ".dev", ".durable", ".testing"],
@@ -42,7 +42,7 @@ Kind = inspect.Parameter
 
 
 def offered(name):
-    """Return the lines of a recording for the current package."""
+    """Return the lines of a list for the current package."""
     lines = set(of_command(COMMANDS[name]))
     if ".langgraph.server" in MODULES[name]:
         routes = importlib.import_module("hawserdb.langgraph.server._api.routes").ROUTES
@@ -67,26 +67,18 @@ def offered(name):
     return lines
 
 
-def missing(name):
-    """Return the released lines that the package lacks, each prefixed with its release's commit."""
-    files, now = sorted(RECORDINGS.glob(f"*/{name}")), offered(name)
-    assert files, f"no release has {name}"
-    return [
-        f"{file.parent.name}: {line}"
-        for file in files
-        for line in lacking(file.read_text().splitlines(), now)
-    ]
+def check(name: str) -> None:
+    """Fail if the package lacks a line of a list. New lines pass."""
+    missing = lacking((LISTS / name).read_text().splitlines(), offered(name))
+    advice = (
+        "If users gain from the break, add an upgrade step to the changelog, and run: "
+        "make generate NAME=api ONLY=python"
+    )
+    assert not missing, "\n".join([f"these lines of {name} no longer hold:", *missing, advice])
 
 
-def record(commit, name):
-    """Write the lines of the current package that no other release has recorded."""
-    others = [file for file in RECORDINGS.glob(f"*/{name}") if file.parent.name != commit]
-    added = offered(name).difference(*(file.read_text().splitlines() for file in others))
-    (RECORDINGS / commit / name).write_text("".join(f"{line}\n" for line in sorted(added)))
-
-
-def lacking(released, now):
-    """Return the released lines that the current package does not satisfy.
+def lacking(listed, now):
+    """Return the listed lines that the current package does not satisfy.
 
     A function may need fewer arguments than it did.
     """
@@ -100,7 +92,7 @@ def lacking(released, now):
         path, found, names = line.partition(" needs:")
         return path in needs and needs[path] <= set(names.split()) if found else line in now
 
-    return [line for line in released if not holds(line)]
+    return [line for line in listed if not holds(line)]
 
 
 def of_class(path, kind):
@@ -182,4 +174,4 @@ def of_command(module):
 
 if __name__ == "__main__":
     for list_name in MODULES:
-        record(sys.argv[1], list_name)
+        (LISTS / list_name).write_text("".join(f"{line}\n" for line in sorted(offered(list_name))))

@@ -5,8 +5,8 @@ import pytest
 import released
 
 
-def test_programs_for_released_versions_still_work():
-    assert released.missing("python.txt") == []
+def test_programs_for_the_listed_api_still_work():
+    released.check("python.txt")
 
 
 @pytest.mark.parametrize(

@@ -1,17 +1,17 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Compares a package with the declarations that it released, in internal/testutil/compat/testdata/COMMIT/FOLDER.d.ts.txt.
+// Compares a package with its listed declarations, in internal/testutil/compat/api/FOLDER.d.ts.txt.
 //
-//   node released.js           in the folder of a built package: fails if a released program would not compile
-//   node released.js COMMIT    records the package
+//   node released.js            in the folder of a built package: fails if a program for the list would not compile
+//   node released.js --write    regenerates the list
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const recordings = fileURLToPath(new URL("../../../../internal/testutil/compat/testdata", import.meta.url));
+const lists = fileURLToPath(new URL("../../../../internal/testutil/compat/api", import.meta.url));
 const compiler = fileURLToPath(new URL("bin/tsc", import.meta.resolve("typescript/package.json")));
 const separator = /^\/\/ file (.*)\n/m;
 
@@ -106,16 +106,14 @@ function programOf(released: string, entry: string): string {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const name = `${basename(process.cwd())}.d.ts.txt`;
-  const files = readdirSync(recordings).map((commit) => join(recordings, commit, name));
-  if (process.argv[2]) {
-    writeFileSync(join(recordings, process.argv[2], name), record("."));
+  const file = join(lists, `${basename(process.cwd())}.d.ts.txt`);
+  if (process.argv[2] === "--write") {
+    writeFileSync(file, record("."));
   } else {
-    if (!files.some(existsSync)) throw new Error(`no release has ${name}`);
-    for (const file of files.filter(existsSync)) {
-      const errors = breaks(process.cwd(), readFileSync(file, "utf8"));
-      console.log(errors ? `programs for ${file} no longer compile:\n${errors}` : `programs for ${file} compile`);
-      if (errors) process.exitCode = 1;
-    }
+    const errors = breaks(process.cwd(), readFileSync(file, "utf8"));
+    const advice =
+      "If users gain from the break, add an upgrade step to the changelog, and run: make generate NAME=api ONLY=typescript";
+    console.log(errors ? `programs for ${file} no longer compile:\n${errors}\n${advice}` : `programs for ${file} compile`);
+    if (errors) process.exitCode = 1;
   }
 }

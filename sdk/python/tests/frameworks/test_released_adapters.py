@@ -10,8 +10,8 @@ import released
 from continuing import finish
 
 
-def test_programs_for_released_adapters_still_work():
-    assert released.missing("python-frameworks.txt") == []
+def test_programs_for_the_listed_adapters_still_work():
+    released.check("python-frameworks.txt")
 
 
 @pytest.mark.parametrize(
