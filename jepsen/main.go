@@ -109,7 +109,7 @@ func parse(args []string) (*options, error) {
 	flags.StringVar(&workloads, "workloads", "", "comma-separated workloads (default: all)")
 	flags.StringVar(&faults, "faults", "", "comma-separated faults, each of which must be injected and have an effect, or none (default: a random choice of the faults that this machine supports)")
 	flags.StringVar(&o.plan.Program, "program", "", "the hawser executable (default: built from this checkout)")
-	flags.StringVar(&o.plan.Previous, "previous", "", "an older hawser executable that the cluster starts with and upgrades from (default: the last release, built from git, for -soak and -faults upgrade; otherwise none)")
+	flags.StringVar(&o.plan.Previous, "previous", "", "the previous release's executable, which the cluster starts with and upgrades from (default: built from git for -soak and -faults upgrade; otherwise none)")
 	flags.StringVar(&o.mutants, "mutants", "", "instead of a normal run, build and detect these mutants (programs with known defects): comma-separated names, all, or K/N for one of N parts")
 	flags.DurationVar(&o.soakDuration, "soak", 0, "repeat with consecutive seeds for this duration, and write soak.md")
 	flags.BoolVar(&o.liveness, "liveness", false, "instead of a normal run, hold each lasting fault in turn, and check that clients can still save")

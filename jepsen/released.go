@@ -11,20 +11,18 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 )
-
-// releasedCommit is the commit of the newest release, 0.9.0, from which clusters are upgraded.
-const releasedCommit = "f45d2738"
 
 // upgrades reports whether the run needs a released executable and -previous did not name one.
 func (o *options) upgrades() bool {
 	return o.plan.Previous == "" && o.mutants == "" && !o.liveness && (o.soakDuration > 0 || slices.Contains(o.plan.Faults, "upgrade"))
 }
 
-// buildReleased builds the released executable from this checkout's git history.
+// buildReleased builds the previous release's executable from this checkout's git history.
 func buildReleased(ctx context.Context, dir string) (program string, err error) {
 	sources, archive := filepath.Join(dir, "released"), filepath.Join(dir, "released.tar")
-	program = filepath.Join(dir, "hawser-"+releasedCommit)
+	program = filepath.Join(dir, "hawser-previous")
 	if err := os.Mkdir(sources, 0o700); err != nil {
 		return "", err
 	}
@@ -33,10 +31,15 @@ func buildReleased(ctx context.Context, dir string) (program string, err error) 
 	if err != nil {
 		return "", fmt.Errorf("the released program must be built inside the repository: %w", err)
 	}
-	top := string(root[:max(0, len(root)-1)])
-	if out, err := exec.CommandContext(ctx, "git", "-C", top, "archive", "-o", archive, releasedCommit).CombinedOutput(); err != nil {
+	top := strings.TrimSpace(string(root))
+	previous, err := os.ReadFile(filepath.Join(top, ".ci", "previous-release"))
+	if err != nil {
+		return "", fmt.Errorf("read the commit of the previous release: %w", err)
+	}
+	commit := strings.TrimSpace(string(previous))
+	if out, err := exec.CommandContext(ctx, "git", "-C", top, "archive", "-o", archive, commit).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("this checkout lacks the released commit %s (%w: %s): fetch the whole history with \"git fetch --unshallow\", or name an executable of it with -previous",
-			releasedCommit, err, out)
+			commit, err, out)
 	}
 	if out, err := exec.CommandContext(ctx, "tar", "-xf", archive, "-C", sources).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("unpack the released sources: %w: %s", err, out)

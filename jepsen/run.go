@@ -112,9 +112,9 @@ func (p *Plan) clusterConfig() testcluster.Config {
 }
 
 // needsAuth reports whether clients must authenticate. They must in every run that includes the
-// identities workload, unless the run starts with an older version, which may not support it.
+// identities workload.
 func (p *Plan) needsAuth() bool {
-	return p.Previous == "" && (len(p.Workloads) == 0 || slices.Contains(p.Workloads, workload.IdentitiesName))
+	return len(p.Workloads) == 0 || slices.Contains(p.Workloads, workload.IdentitiesName)
 }
 
 // describeCluster describes the network, disks, clocks and security of the cluster, which determine the
@@ -216,13 +216,7 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 	r.runner.Site = workload.Site{Resource: r.cluster.Resource.Socket, Files: r.cluster.Files, AuthorityKey: r.cluster.AuthorityKey, Nodes: r.cluster.Endpoints()}
 	r.runner.Site.Floor = runner.FloorOf(r.Seed)
 	for _, w := range workload.All(r.recorder, r.runner.Site) {
-		switch {
-		case len(r.Workloads) > 0 && !slices.Contains(r.Workloads, w.Name()):
-		case w.Name() == workload.IdentitiesName && !r.needsAuth() && len(r.Workloads) == 0,
-			slices.Contains([]string{workload.QueuesName, workload.StreamsName, workload.TagsName, workload.ServedBankName, workload.MarketName}, w.Name()) &&
-				r.Previous != "" && len(r.Workloads) == 0: // these need feature level 4, 5 or 9
-			r.report.Skipped = append(r.report.Skipped, "the workload "+w.Name())
-		default:
+		if len(r.Workloads) == 0 || slices.Contains(r.Workloads, w.Name()) {
 			r.runner.Workloads = append(r.runner.Workloads, w)
 		}
 	}
@@ -319,11 +313,7 @@ type clusterAdapter struct{ rig *testcluster.Cluster }
 // Nodes implements runner.Cluster.
 func (r clusterAdapter) Nodes() (nodes []runner.Node) {
 	for _, n := range r.rig.Nodes()[:r.rig.Size()] {
-		node := runner.Node{Name: n.Name, Client: n.Client}
-		if r.rig.Previous == "" { // an older version may lack the HTTP API
-			node.API = n.HTTP
-		}
-		nodes = append(nodes, node)
+		nodes = append(nodes, runner.Node{Name: n.Name, Client: n.Client, API: n.HTTP})
 	}
 	return nodes
 }

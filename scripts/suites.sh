@@ -26,10 +26,6 @@ test_with_sdks() { # FOLDER: tests and lints a module that imports the model SDK
 	lint_module "$1"
 }
 
-build_release() { # COMMIT: builds $temporary/hawser
-	"$GO" build -C "$(tree_of "$temporary" "$1")" -o "$temporary/hawser" ./cmd/hawser
-}
-
 # Go.
 
 job_medium() { # the quick and the medium Go tests
@@ -153,11 +149,6 @@ job_jepsen-short() { # jepsen with the committed seed and its neighbour, so that
 	"$GO" run ./jepsen -duration 30s -seed $((TEST_SEED ^ 1))
 }
 
-job_served-upgrade() { # sleeping accounts vote after a rolling upgrade from 0.7.0
-	build_release 0a433c7d # the last release that wakes no agent for a vote
-	"$GO" run ./jepsen -workloads served-bank,claims -faults upgrade,kill-client -previous "$temporary/hawser" -duration 1m -seed "$TEST_SEED"
-}
-
 job_jepsen-liveness() { # clients keep saving during lasting faults that leave a majority connected
 	"$GO" run ./jepsen -liveness -seed "$TEST_SEED"
 }
@@ -178,13 +169,6 @@ job_year() { # three nodes live through a year, and are restored from their back
 	"$GO" test -count=1 -v -timeout 20m ./tests/year -args -year.python="$PYTHON"
 }
 
-# Earlier releases.
-
-job_reasons() { # the Go client finds the reasons of errors with nodes of 0.3.0
-	build_release 3e359e39 # the last release whose errors have no reason codes
-	"$GO" test -count=1 -v -run '^TestReasons$' ./cmd/hawser -args -reasons.program="$temporary/hawser"
-}
-
 job_network() { # the three clients with dead connections, slow connections and failing name servers (Linux, needs Node.js)
 	bash tests/network/run.sh "$PYTHON_DIR"
 }
@@ -193,24 +177,24 @@ job_interruptions() { # each call of the three clients through each interruption
 	bash tests/interruptions/run.sh "$PYTHON_DIR" -m "${MARKER:-not full}"
 }
 
-job_interrupted-votes() { # the votes of the last release's clients on these nodes, and the reverse (needs Node.js)
-	local release=0a433c7d cells='test_cell and (yes_ or no_) and not go-'
-	CLIENTS=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k "$cells and not new_token"
-	NODES=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k "$cells"
+# The previous release, which .ci/previous-release names.
+
+job_served-upgrade() { # sleeping accounts vote after a rolling upgrade
+	"$GO" run ./jepsen -workloads served-bank,claims -faults upgrade,kill-client -duration 1m -seed "$TEST_SEED"
 }
 
-job_interrupted-deltas() { # saves with messages at nodes of 0.8.0, and that release's runners on these nodes (needs Node.js)
-	local release=4852edbd # the last release without deltas in save-all
-	NODES=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k 'test_cell and (run_delta or serve)'
-	CLIENTS=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k 'test_cell and (run or serve) and not run_delta'
+job_interrupted-previous() { # the votes and runners of the previous release's clients on these nodes (needs Node.js)
+	CLIENTS=previous bash tests/interruptions/run.sh "$PYTHON_DIR" -k 'test_cell and (yes_ or no_ or run or serve)'
 }
 
-job_stream-upgrade() { # streams from Python and TypeScript through a rolling upgrade from 0.4.0 (needs Node.js)
+job_stream-upgrade() { # streams of the previous release's Python and TypeScript through a rolling upgrade (needs Node.js)
+	local tree
 	use_hawser
 	bash scripts/install-npm-packages.sh
-	npm run prepack -w hawserdb
-	build_release 0c0f2053 # the last release without shared appends
-	PYTHONPATH=sdk/python/src:sdk/python/bench "$PYTHON" tests/upgrade/run.py "$temporary/hawser"
+	tree=$(tree_of "$temporary" previous sdk/typescript/test/upgrade-client.ts)
+	"$GO" build -C "$tree" -o hawser ./cmd/hawser
+	node_modules/.bin/tsc -p "$tree/sdk/typescript"
+	PYTHONPATH=$tree/sdk/python/src:sdk/python/bench "$PYTHON" tests/upgrade/run.py "$tree"
 }
 
 # Installation.
@@ -231,7 +215,7 @@ job_extras() { # each extra of the Python package, with the newest releases that
 	PYTHONPATH=src "$python" -m pytest -p no:cacheprovider -m full tests/extras
 }
 
-job_libraries() { # programs beside gunicorn, Celery, eventlet, nest_asyncio, msw and nock, and ordinary programs against 0.5.0
+job_libraries() { # programs beside gunicorn, Celery, eventlet, nest_asyncio, msw and nock, and ordinary programs in both releases
 	use_hawser
 	(
 		cd tests/libraries

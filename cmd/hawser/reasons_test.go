@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"flag"
 	"os"
 	"path/filepath"
 	"testing"
@@ -19,17 +18,11 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
-var reasonsProgram = flag.String("reasons.program", "", "the program of the nodes in TestReasons, such as that of a release")
-
-// Claim: the client reports why real nodes reject its calls. "make suite NAME=reasons" runs the test with the
-// nodes of 0.3.0.
+// Claim: the client reports why real nodes reject its calls.
 func TestReasons(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	program, dir := *reasonsProgram, t.TempDir()
-	if program == "" {
-		program = cmdtest.Program(t)
-	}
+	program, dir := cmdtest.Program(t), t.TempDir()
 	plan, err := localcluster.PlanFree(dir, 3)
 	cmdtest.NoError(t, err)
 	newCluster := func(secret string, args ...string) *localcluster.Cluster {

@@ -23,7 +23,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 # The images are loaded onto the machines, so this registry need not exist.
 REGISTRY = "registry.example"
 VERSION = "test"
-PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.2.0", "8fa9f673"
+PREVIOUS_VERSION = "previous"
 UNUSED_MODULES = {
     "__pycache__",
     "dist-packages",
@@ -87,12 +87,13 @@ def build_previous(out: Path) -> None:
     """Unpack the previous release into out/previous, and build its program and image."""
     source = out / "previous"
     source.mkdir()
+    commit = (CHECKOUT / ".ci/previous-release").read_text().strip()
     archive = subprocess.run(
-        ["git", "archive", PREVIOUS_COMMIT], cwd=CHECKOUT, stdout=subprocess.PIPE, check=False
+        ["git", "archive", commit], cwd=CHECKOUT, stdout=subprocess.PIPE, check=False
     )
     if archive.returncode:
         sys.exit(
-            f"the upgrade test needs release {PREVIOUS_VERSION} from the git history; "
+            f"the upgrade test needs commit {commit} from the git history; "
             'run "git fetch --unshallow"'
         )
     subprocess.run(["tar", "-xC", source], input=archive.stdout, check=True)

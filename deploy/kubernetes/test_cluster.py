@@ -22,28 +22,19 @@ POD_NAMES = [f"hawser-{i}.hawser-nodes.{NAMESPACE}.svc" for i in range(3)]
 def test_upgrade(shared_site, watched, built):
     site, shell = shared_site, shared_site.shell
     site.reset()
-    # The previous release is installed as its own manual describes: its certificate lists the pods.
-    hosts = ",".join([f"hawser.{NAMESPACE}.svc", *POD_NAMES])
-    shell.type(
-        re.sub("--host .*", f"--host {hosts}", manual("Install")[0]),
-        PATH=f"{built}/previous/bin:{shell.env['PATH']}",
-    )
+    shell.type(manual("Install")[0], PATH=f"{built}/previous/bin:{shell.env['PATH']}")
     site.restrict()
     values = (
         f"image.repository={REGISTRY}/hawser,image.tag={PREVIOUS_VERSION},tls.secretName=hawser-tls"
     )
     shell.type(f"helm install hawser {built}/previous/deploy/hawser --set {values} --wait\n")
-    # The Service of that release rejects HTTP calls.
-    urls = ",".join(f"https://{name}:7480" for name in POD_NAMES)
-    shell.type(
-        "".join(manual("Connect an agent")).replace(f"https://hawser.{NAMESPACE}.svc:7480", urls)
-    )
+    shell.type(*manual("Connect an agent"))
     before = site.release.ask("cluster status")
     with watched():
         site.size = 3
         shell.type(*manual("Upgrade"))
         shell.type("helm test hawser --logs\n")
-    site.size = 0  # the other scenarios need an agent that uses the Service
+    site.size = 0  # the other scenarios need a new installation
     after = site.release.ask("cluster status")
     assert after["cluster_id"] == before["cluster_id"]
     assert after["feature_level"] > max(member["feature_level"] for member in before["members"])

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from fleet import POLL, Fleet, Limits
-from workers import HAS_SERVED_VOTES, IS_RELEASE, MARKET_CLOSER
+from workers import IS_RELEASE, MARKET_CLOSER
 
 PROCESSES = 4
 FEW_BUYERS = 20
@@ -73,8 +73,6 @@ class Market:
         accounts = dict.fromkeys([*SHARED, DELETED, *self.buyers], Account())
         accounts[SELLER] = Account(vote_ms=VOTE_MS)
         self._call_each("PUT", "/v1/state", accounts.items())
-        if not HAS_SERVED_VOTES:
-            print("  these clients have no served votes, so each account has an owner under run")
         self._fleet.add_workers(self._numbers, PROCESSES)
 
     def place(self, buyers: Sequence[str], order: Order) -> None:

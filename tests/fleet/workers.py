@@ -18,7 +18,6 @@ from nodes import TIMEOUT, Nodes
 
 CLIENTS = Path(os.environ["CLIENTS"])
 IS_RELEASE = CLIENTS.resolve() != Path(__file__).resolve().parents[2]
-HAS_SERVED_VOTES = not IS_RELEASE or (CLIENTS / "client/agent/serve_votes.go").exists()
 GO = [os.environ["BUILT"] + "/worker"]
 COMMANDS = {
     "run": GO,
@@ -93,7 +92,6 @@ class Worker:
             **nodes.variables,
             **setup.variables,
             "STEP_BYTES": str(setup.weight.step),
-            "ACCOUNT_RUNNER": "serve" if HAS_SERVED_VOTES else "run",
             "PYTHONPATH": str(CLIENTS / "sdk/python/src"),
             "PYTHONPYCACHEPREFIX": os.environ["BUILT"],
         }

@@ -9,8 +9,8 @@ $(error run make in the repository's root, whose Makefile includes this file)
 endif
 
 BENCH ?= .
-# The commit of the release from which `make operator` upgrades: 0.9.0, the last one with a lower feature level.
-RELEASED ?= f45d2738
+# The commit of the release from which `make operator` and `make zones` upgrade.
+PREVIOUS := $(shell cat .ci/previous-release)
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) $(if $(SEED),-seed $(SEED)) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -45,7 +45,7 @@ operator: ## an operator's chores under load for DURATION (1h), the faults of a 
 	$(GO) test -count=1 -v -timeout 30m -run '^TestOperator' ./cmd/hawser
 	cd sdk/typescript && bash ../../scripts/install-npm-packages.sh && npx tsc
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
-	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	git archive $(PREVIOUS) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -timeout 3h -parallel 6 -run '^TestOperator' ./tests/trials -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
 
 bench: ## run the benchmarks (BENCH=regexp)
@@ -107,7 +107,7 @@ clusters: ## compare the saves of 1, 2 and 4 independent clusters whose nodes ha
 
 zones: ## upgrade a cluster in zones, and time its recovery from the loss of a node, a zone and the site
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
-	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	git archive $(PREVIOUS) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -run '^TestZones$$' ./tests/trials -args -zones.released="$$old/hawser"
 
 lost-zone: ## simulate the loss of a zone for DURATION (24h) of virtual time, and its return; a day takes about 7 CPU minutes

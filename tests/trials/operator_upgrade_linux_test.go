@@ -35,7 +35,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	if previous == "" {
-		plan[0].Dir = compat.Data(t, "0c0f2053")
+		plan[0].Dir = compat.Data(t, compat.Previous(t))
 	}
 	if err := os.Mkdir(filepath.Join(dir, "backups"), 0o700); err != nil {
 		t.Fatal(err)

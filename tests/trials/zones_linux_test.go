@@ -84,7 +84,7 @@ func startZoneTrial(t *testing.T) *zoneTrial {
 	z.Cluster.Cluster = localcluster.NewCluster(localcluster.Config{
 		Path: *zonesReleased, Nodes: plan, BootstrapNodes: 3, SecretFile: z.Secret,
 		Args: []string{"--backup-to", z.backups, "--backup-every", "1h", "--backup-incremental-every", "1m"},
-		Wrapper: func(i int) []string { // the release ignores these variables
+		Wrapper: func(i int) []string {
 			return []string{"env", "HAWSER_ZONE=" + zoneOf[i], fmt.Sprint("HAWSER_NEVER_VOTE=", i == farNode)}
 		},
 	})

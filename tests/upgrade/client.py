@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from common import serve
 
-from hawserdb import Done, Hawser, HawserError
+from hawserdb import Done, Hawser
 
 TOKENS, INTERVAL = 10, 0.1  # tokens of a turn, and seconds between them
 TIMEOUT = 120  # seconds; no claim may expire, so that no stream has a reset
@@ -19,20 +19,15 @@ clients, runs = {}, []
 
 
 class Counting(Hawser):
-    """A client that counts the outcomes of its shared requests."""
+    """A client that counts its successful shared requests."""
 
     def __init__(self, url):
         super().__init__(url, timeout=TIMEOUT)
-        self.counts = {"answered": 0, "refused": 0}
+        self.shared = 0
 
     async def _request(self, method, path, **options):
-        is_shared = path == "stream-appends"
-        try:
-            answer = await super()._request(method, path, **options)
-        except HawserError as error:
-            self.counts["refused"] += is_shared and error.code == "unimplemented"
-            raise
-        self.counts["answered"] += is_shared
+        answer = await super()._request(method, path, **options)
+        self.shared += path == "stream-appends"
         return answer
 
 
@@ -60,4 +55,4 @@ def finish():
         run.result()
 
 
-serve({"start": start, "counts": lambda name: clients[name].counts, "finish": finish})
+serve({"start": start, "shared": lambda name: clients[name].shared, "finish": finish})

@@ -3,8 +3,8 @@
 
 """Streams from Python and TypeScript through a rolling upgrade.
 
-The argument is the program of 0.4.0, whose nodes have no route for shared appends. The leader is
-killed twice, once with each release. Every stream must contain all its values and commits, in
+The argument is the built tree of the previous release, whose clients write the streams. The leader
+is killed twice, once with each release. Every stream must contain all its values and commits, in
 order. ``STREAMS`` sets the number of streams of each client.
 """
 
@@ -23,22 +23,22 @@ STREAMS = setting("STREAMS", 12)
 TOKENS = 10  # of a turn, as in the clients
 TIMEOUT = 120  # seconds
 HERE = Path(__file__).resolve().parent
-COMMANDS = {
-    "python": (sys.executable, HERE / "client.py"),
-    "typescript": ("node", HERE.parents[1] / "sdk/typescript/dist/test/upgrade-client.js"),
-}
 
 
 class Scenario:
-    """Three nodes of 0.4.0, and one process with writers for each language."""
+    """Three nodes of the previous release, and one process with writers for each language."""
 
-    def __init__(self, system: System, previous: str):
-        system.start_hawser(nodes=3, binary=previous)
+    def __init__(self, system: System, previous: Path):
+        system.start_hawser(nodes=3, binary=str(previous / "hawser"))
         self.system = system
         self.nodes = dict(zip(system.env["HAWSER_URL"].split(","), system.servers, strict=True))
         self.old = set(self.nodes)
         self.hawser = Hawser(system.env["HAWSER_URL"], timeout=TIMEOUT)
-        self.writers = {name: system.start_client(*command) for name, command in COMMANDS.items()}
+        script = previous / "sdk/typescript/dist/test/upgrade-client.js"
+        self.writers = {
+            "python": system.start_client(sys.executable, HERE / "client.py"),
+            "typescript": system.start_client("node", script),
+        }
         self.agents = []
 
     def leader(self):
@@ -65,16 +65,16 @@ class Scenario:
             writer.call("start", name, urls, agents)
             self.agents += agents
 
-    def await_shared(self, name, outcome):
-        """Wait until a further shared request of both clients with that name has the outcome."""
+    def await_shared(self, name):
+        """Wait until a further shared request of both clients with that name has succeeded."""
 
         def counts():
-            return [writer.call("counts", name)[outcome] for writer in self.writers.values()]
+            return [writer.call("shared", name) for writer in self.writers.values()]
 
-        before = counts() if outcome == "answered" else [0] * len(self.writers)
+        before = counts()
         wait_for(
             lambda: all(new > old for new, old in zip(counts(), before, strict=True)),
-            f"a shared request of the clients {name!r} to be {outcome}",
+            f"a shared request of the clients {name!r}",
             TIMEOUT,
         )
 
@@ -119,19 +119,19 @@ class Scenario:
 
 
 def upgrade(scenario):
-    print("all nodes run 0.4.0")
+    print("all nodes run the previous release")
     scenario.add_client("early", scenario.leader())
-    scenario.await_shared("early", "refused")
+    scenario.await_shared("early")
     scenario.await_turns()
 
-    print("a new follower passes shared appends to a leader of 0.4.0")
+    print("a new follower passes shared appends to the old leader")
     follower = min(scenario.old - {scenario.leader()})
     scenario.replace(follower, kills=False)
     scenario.add_client("mixed", follower)
-    scenario.await_shared("mixed", "answered")
+    scenario.await_shared("mixed")
     scenario.await_turns()
 
-    print("the leader of 0.4.0 is killed")
+    print("the old leader is killed")
     leader = scenario.leader()
     assert leader in scenario.old, (
         "the new node has become the leader too early; run the suite again"
@@ -143,19 +143,19 @@ def upgrade(scenario):
     leader = scenario.leader()
     scenario.add_client("late", leader)
     scenario.await_turns()
-    scenario.await_shared("late", "answered")
+    scenario.await_shared("late")
     scenario.replace(leader, kills=True)
 
     print("all clients share their requests")
     for name in ("early", "mixed", "late"):
-        scenario.await_shared(name, "answered")
+        scenario.await_shared(name)
     print(f"{len(scenario.agents)} streams with {scenario.check_streams()} values are complete")
 
 
 def main():
     with System("Hawser") as system:
         try:
-            upgrade(Scenario(system, sys.argv[1]))
+            upgrade(Scenario(system, Path(sys.argv[1])))
         except BaseException:
             print((system.directory / "log").read_text(errors="replace")[-6000:])
             raise

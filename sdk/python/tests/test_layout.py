@@ -6,15 +6,12 @@
 import ast
 import dataclasses
 import importlib
-import io
 import pathlib
 import pickle
 import pkgutil
-import subprocess
 import typing
-import zipfile
 
-import pytest
+import previous
 
 import hawserdb
 from hawserdb import _engine, durable
@@ -55,37 +52,27 @@ def test_the_engine_imports_no_threads_clocks_randomness_or_io():
     assert {"math"} < imported <= ALLOWED
 
 
-@pytest.fixture(scope="module")
-def released():
-    return files_of("3e359e39", "0.3.0")
-
-
-def files_of(commit, release):
+def files_of(commit):
     """Return the files of a release by their paths within the package."""
-    command = ["git", "archive", "--format=zip", f"{commit}:sdk/python/src/hawserdb"]
-    archive = subprocess.run(
-        command, cwd=pathlib.Path(__file__).parents[3], capture_output=True, check=False
-    )
-    if archive.returncode:
-        pytest.skip(f"this checkout lacks the commit of {release}")
-    with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
+    with previous.archive(commit, "sdk/python/src/hawserdb") as files:
         return {
             name: files.read(name).decode() for name in files.namelist() if name.endswith(".py")
         }
 
 
-def test_the_top_level_has_only_the_released_modules_and_private_packages(released):
+def test_the_top_level_has_only_the_released_modules_and_private_packages():
+    released = files_of(previous.COMMIT)
     public = {path.partition("/")[0].removesuffix(".py") for path in released if path[0] != "_"}
     found = {
         module.name
         for module in pkgutil.iter_modules(hawserdb.__path__)
         if not (module.ispkg and module.name[0] == "_")
     }
-    assert found == public
-    assert len(public) == 29
+    assert {"durable"} < found <= public
 
 
-def test_released_modules_keep_their_classes_and_functions_and_classes_keep_their_module(released):
+def test_the_top_level_keeps_the_modules_that_the_journals_and_pickles_of_0_3_0_can_name():
+    released = files_of("3e359e39")
     adapters = ("a2a.py", "adk.py", "claude.py", "langchain.py")  # they need their frameworks
     paths = [
         path for path in released if path[0] != "_" and "/" not in path and path not in adapters
@@ -114,7 +101,7 @@ def test_the_annotations_of_public_dataclasses_can_be_resolved():
 def test_durable_keeps_the_modules_that_the_journals_and_pickles_of_0_4_0_can_name():
     """They name the module of a public class or function, or of an exception class."""
     checked = set()
-    for path, source in files_of("0c0f2053", "0.4.0").items():
+    for path, source in files_of("0c0f2053").items():
         if not path.startswith("durable/"):
             continue
         module = "hawserdb." + path.removesuffix(".py").replace("/", ".")
@@ -140,13 +127,13 @@ def test_the_top_of_durable_has_only_public_modules_and_private_packages():
     assert all(package.parent.name[0] == "_" for package in top.glob("*/__init__.py"))
 
 
-def test_the_top_of_langgraph_has_only_the_public_modules_of_0_5_0_and_private_packages():
+def test_the_top_of_langgraph_has_only_the_released_modules_and_private_packages():
     released = {
         path.name
-        for path in map(pathlib.PurePath, files_of("aa4609b9", "0.5.0"))
+        for path in map(pathlib.PurePath, files_of(previous.COMMIT))
         if path.parent.name == "langgraph" and path.name[0] != "_"
     }
     top = pathlib.Path(hawserdb.__path__[0]) / "langgraph"
     others = {"__init__.py", "__main__.py", "_migrate.py"}  # pickles can name _migrate
-    assert {file.name for file in top.glob("*.py")} == released | others
+    assert {file.name for file in top.glob("*.py")} - released == others
     assert [package.parent.name for package in top.glob("[!_]*/__init__.py")] == ["server"]

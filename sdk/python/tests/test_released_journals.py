@@ -13,22 +13,22 @@ import os
 import pathlib
 import shutil
 
+import previous
 import pytest
 from journals.replay import COMPRESSED_SOURCE, JOURNALS, SOURCE, load_journals
 from outside import python
 from released import RECORDINGS
 
-# The gate has time for only one release.
-OLDER = ("3e359e39", "0c0f2053", "aa4609b9", "0f5879d2", "0a433c7d", "4852edbd")
 COMMITS = sorted(
-    {*OLDER, "f45d2738", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
+    {"3e359e39", previous.COMMIT, *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
 )
 BASIC = 131  # the first runs of a recording, which use each feature alone
 
 
 @pytest.mark.parametrize(
     "commit",
-    [pytest.param(each, marks=[pytest.mark.full] * (each in OLDER)) for each in COMMITS],
+    # The gate has time for only one release.
+    [pytest.param(each, marks=[pytest.mark.full] * (each != previous.COMMIT)) for each in COMMITS],
 )
 @pytest.mark.parametrize(
     "runs",

@@ -52,15 +52,10 @@ async function pay(turn: AccountTurn, { payees, number }: Order): Promise<void> 
   });
 }
 
-function runners(db: Hawser): Promise<unknown>[] {
-  const options = { start, prepare };
-  if (process.env.ACCOUNT_RUNNER === "serve") return [db.serve<Account>("crew", buy, options)];
-  const [first = 0, count = 0] = process.argv.slice(3).map(Number);
-  const names = Array.from({ length: count }, (_, i) => `crew/${String(first + i).padStart(5, "0")}`);
-  return names.map((name) => db.run<Account>(name, buy, options));
-}
-
-for (const runner of runners(new Hawser())) void runner.catch(console.error).finally(() => counts.failures++);
+void new Hawser()
+  .serve<Account>("crew", buy, { start, prepare })
+  .catch(console.error)
+  .finally(() => counts.failures++);
 
 setInterval(() => console.log(JSON.stringify(counts)), reportInterval);
 process.stdin.on("end", () => process.exit()).resume();

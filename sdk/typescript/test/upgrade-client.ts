@@ -5,26 +5,20 @@
 
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Answer, type Call, done, Hawser, hasCode, type Step } from "../src/index.js";
+import { type Answer, type Call, done, Hawser, type Step } from "../src/index.js";
 
 const tokens = 10; // of a turn
 const interval = 100; // ms between tokens
 const timeout = 120_000; // ms; no claim may expire, so that no stream has a reset
 
-/** A client that counts the outcomes of its shared requests. */
+/** A client that counts its successful shared requests. */
 class Counting extends Hawser {
-  readonly counts = { answered: 0, refused: 0 };
+  shared = 0;
 
   override async call(method: string, path: string, call: Call = {}): Promise<Answer> {
-    const isShared = path === "stream-appends";
-    try {
-      const answer = await super.call(method, path, call);
-      if (isShared) this.counts.answered++;
-      return answer;
-    } catch (error) {
-      if (isShared && hasCode(error, "unimplemented")) this.counts.refused++;
-      throw error;
-    }
+    const answer = await super.call(method, path, call);
+    if (path === "stream-appends") this.shared++;
+    return answer;
   }
 }
 
@@ -50,5 +44,5 @@ for await (const line of createInterface({ input: process.stdin })) {
     isFinishing = true;
     await Promise.all(runs);
   }
-  console.log(`reply ${JSON.stringify(call === "counts" ? clients.get(name)?.counts : null)}`);
+  console.log(`reply ${JSON.stringify(call === "shared" ? clients.get(name)?.shared : null)}`);
 }

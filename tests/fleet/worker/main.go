@@ -123,9 +123,9 @@ func (w *worker) run(ctx context.Context, runner string, first, count int) {
 	case "hub":
 		w.ended(agent.Serve(ctx, w.client, agent.Service[tally]{Prefix: prefix}, w.hubStep))
 	case "market":
-		market{worker: w}.runAccounts(ctx, first, count)
+		market{worker: w}.runAccounts(ctx)
 	case "market-closer":
-		market{worker: w, isClosing: true}.runAccounts(ctx, first, count)
+		market{worker: w, isClosing: true}.runAccounts(ctx)
 	default:
 		log.Fatalf("unknown runner %q", runner)
 	}

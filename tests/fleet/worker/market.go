@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -49,19 +48,11 @@ type market struct {
 	isClosing bool
 }
 
-// runAccounts serves all accounts. If the client has no served votes, it owns the given accounts instead.
-func (m market) runAccounts(ctx context.Context, first, count int) {
+// runAccounts serves all accounts.
+func (m market) runAccounts(ctx context.Context) {
 	var cfg agent.Config[account]
 	cfg.Participant.Prepare = m.prepare
-	if os.Getenv("ACCOUNT_RUNNER") == "serve" {
-		m.ended(agent.Serve(ctx, m.client, agent.Service[account]{Prefix: prefix, Config: cfg}, m.buy))
-		return
-	}
-	for i := first; i < first+count; i++ {
-		own := cfg
-		own.Name = nameOf(i)
-		go func() { m.ended(agent.Run(ctx, m.client, own, m.buy)) }()
-	}
+	m.ended(agent.Serve(ctx, m.client, agent.Service[account]{Prefix: prefix, Config: cfg}, m.buy))
 }
 
 func (m market) prepare(_ context.Context, a *account, req client.TxnRequest) (*account, error) {

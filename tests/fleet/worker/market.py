@@ -7,9 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import sys
-from collections.abc import Awaitable
 from typing import Any
 
 from hawserdb import Aborted, AsyncHawser, AsyncTurn, NotFound, TxnRequest, VoteNo
@@ -61,17 +59,9 @@ async def pay(turn: AsyncTurn[dict[str, Any]], order: dict[str, Any]) -> None:
         pass
 
 
-def runners(db: AsyncHawser) -> list[Awaitable[object]]:
-    if os.environ["ACCOUNT_RUNNER"] == "serve":
-        return [db.serve("crew", buy, start={}, prepare=prepare)]
-    first, count = int(sys.argv[2]), int(sys.argv[3])
-    names = [f"crew/{number:05}" for number in range(first, first + count)]
-    return [db.run(name, buy, start={}, prepare=prepare) for name in names]
-
-
-async def count_end(runner: Awaitable[object]) -> None:
+async def serve(db: AsyncHawser) -> None:
     try:
-        await runner
+        await db.serve("crew", buy, start={}, prepare=prepare)
     finally:
         counts["failures"] += 1
 
@@ -84,7 +74,7 @@ async def report() -> None:
 
 async def main() -> None:
     async with AsyncHawser() as db:
-        tasks = [asyncio.create_task(work) for work in (report(), *map(count_end, runners(db)))]
+        tasks = [asyncio.create_task(work) for work in (report(), serve(db))]
         await asyncio.to_thread(sys.stdin.read)
         for task in tasks:
             task.cancel()

@@ -36,12 +36,7 @@ def check(saver: HawserSaver, thread: Any, stored_as: str, view: View) -> None:
         for message in view.messages
         if message.startswith("ai: ") and (text := message.removeprefix("ai: "))
     ]
-    # 0.3.0 lacks the call.
-    agent = (
-        saver.agent(thread)
-        if hasattr(saver, "agent")
-        else saver.hawser.agent(f"langgraph/{thread}")
-    )
+    agent = saver.agent(thread)
     count = _count(saver, agent.name)
     if not count and _count(saver, stored_as):
         raise Violation(

@@ -76,9 +76,8 @@ class Plain:
     """
 
     def __init__(self, plan: Plan, path: pathlib.Path, configurable: Part) -> None:
-        # LangGraph fails on such a subgraph with the durability sync. The package of 0.4.0 lacks
-        # this fix.
-        getattr(compat, "allow_subgraphs_without_checkpoints", lambda: None)()
+        # LangGraph fails on such a subgraph with the durability sync.
+        compat.allow_subgraphs_without_checkpoints()
         spec: Any = importlib.util.spec_from_file_location("app", path)
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
         self._plan, self._configurable = plan, configurable

@@ -16,6 +16,7 @@ import uuid
 from typing import Annotated, TypedDict
 
 import aged
+import previous
 import pytest
 from forking import new_process
 from graphs import at
@@ -24,7 +25,6 @@ from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.func import entrypoint, task
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
-from test_durable_releases import release, released_package  # noqa: F401  # fixtures
 from wait import until
 
 from hawserdb import Fenced, Hawser
@@ -298,8 +298,9 @@ assert graph.invoke({"log": []}, config) == {"log": ["a", "b", "a", "b"]}
 """  # noqa: E501
 
 
-def test_a_release_reads_copies_and_continues_a_thread(saver, released_package):  # noqa: F811
+def test_the_previous_release_reads_copies_and_continues_a_thread(saver, tmp_path):
     line(saver).invoke(INPUT, THREAD, durability="sync")
     command = [sys.executable, "-c", RELEASED, saver.hawser.url, saver._prefix]
-    subprocess.run(command, env={**os.environ, "PYTHONPATH": str(released_package)}, check=True)
+    environment = {**os.environ, "PYTHONPATH": str(previous.package(tmp_path))}
+    subprocess.run(command, env=environment, check=True)
     assert results(saver, at("copy")) == 2 * RESULTS

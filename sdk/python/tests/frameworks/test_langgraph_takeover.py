@@ -16,11 +16,11 @@ import time
 import uuid
 
 import crashing
+import previous
 import pytest
 from crashing import calls, supervisor
 from forking import new_process
 from graphs import at, echo
-from test_durable_releases import RELEASES, released_package  # noqa: F401  # a fixture
 from wait import until
 
 from hawserdb import Invalid
@@ -110,13 +110,7 @@ def test_async_programs_resume_the_threads_of_their_own_graph(saver, start, tmp_
     assert crashes(saver) == {}
 
 
-@pytest.fixture(scope="module")
-def release():
-    """The release of ``released_package``: the last one without takeovers."""
-    return RELEASES["0.2.0"]
-
-
-def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_package):  # noqa: F811
+def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path):
     killed(start(crashing.stop_in_every_way))
     until(lambda: crashes(saver))
     assert list(crashes(saver)) == ["dies"]
@@ -146,11 +140,10 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_
         "import graphs, sys; from hawserdb import Hawser; "
         "from hawserdb.langgraph import HawserSaver\n"
         "saver = HawserSaver(Hawser(sys.argv[1]), prefix=sys.argv[2])\n"
-        "assert not hasattr(saver, 'unfinished')\n"
         "assert graphs.remembering(saver).invoke({'messages': []}, "
         "graphs.at('dies'))['rounds'] == 8"
     )
-    path = os.pathsep.join([str(released_package), str(pathlib.Path(__file__).parent)])
+    path = os.pathsep.join([str(previous.package(tmp_path)), str(pathlib.Path(__file__).parent)])
     subprocess.run(
         [sys.executable, "-c", program, saver.hawser.url, saver._prefix],
         env={**os.environ, "PYTHONPATH": path},

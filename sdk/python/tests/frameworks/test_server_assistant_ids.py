@@ -5,12 +5,7 @@
 
 import asyncio
 import contextlib
-import io
-import os
-import pathlib
-import subprocess
 import time
-import zipfile
 
 import aged
 import pytest
@@ -65,16 +60,6 @@ def deployment(node, tmp_path):
         yield found
 
 
-def start_0_5_0(deployment, *flags):
-    command = ["git", "archive", "--format=zip", "aa4609b9:sdk/python/src"]
-    archive = subprocess.check_output(command, cwd=pathlib.Path(__file__).parents[4])
-    with zipfile.ZipFile(io.BytesIO(archive)) as files:
-        files.extractall(deployment.folder / "released")
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setitem(deployment.env, "PYTHONPATH", os.fspath(deployment.folder / "released"))
-        return deployment.start(*flags)
-
-
 def ids_of_a_run(sdk, name):
     """Return the ids that a run's client, handler, graph and thread see."""
     thread = sdk.threads.create()["thread_id"]
@@ -109,21 +94,21 @@ def test_a_new_namespace_shows_the_common_id(deployment):
             sdk.assistants.create("other", assistant_id=key)
 
 
-def test_a_deploy_beside_0_5_0_keeps_the_old_id(deployment):
-    """Only the old process executes runs, and it accepts the payloads of the new crons."""
-    old = start_0_5_0(deployment, "--ttl", "600").sdk
-    own = old.assistants.create("other", assistant_id=common_id("other"))
-    new = deployment.start("--no-worker").sdk
-    assert_all_names_mean(new, OLD)
-    for cron in old.crons.search(assistant_id=OLD):
-        assert ids_of_a_run(old, cron["payload"]["assistant_id"]) == {OLD}
-    assert old.crons.count(assistant_id=OLD) == 3
+def test_a_namespace_without_the_mark_keeps_the_old_id(deployment):
+    """Releases up to 0.5.0 stored the project, and no mark."""
+    graphs = dict.fromkeys(("agent", "other"), "./project.py:graph")
+    deployment.hawser.agent("server/project").save({"graphs": graphs})
+    sdk = deployment.start("--ttl", "600").sdk
+    own = sdk.assistants.create("other", assistant_id=common_id("other"))
+    assert_all_names_mean(sdk, OLD)
+    for cron in sdk.crons.search(assistant_id=OLD):
+        assert cron["payload"]["assistant_id"] in ("agent", OLD)
 
     # A stored assistant keeps a common id.
-    assert new.assistants.get(own["assistant_id"]) == own
-    assert ids_of_a_run(new, own["assistant_id"]) == {own["assistant_id"]}
-    assert new.threads.count(metadata={"assistant_id": old_id("other")}) == 0
-    assert new.assistants.update(own["assistant_id"], name="mine")["version"] == 2
+    assert sdk.assistants.get(own["assistant_id"]) == own
+    assert ids_of_a_run(sdk, own["assistant_id"]) == {own["assistant_id"]}
+    assert sdk.threads.count(metadata={"assistant_id": old_id("other")}) == 0
+    assert sdk.assistants.update(own["assistant_id"], name="mine")["version"] == 2
 
 
 @pytest.mark.parametrize(

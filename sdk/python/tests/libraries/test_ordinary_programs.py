@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Programs that keep the contract end without a question of Hawser's, as they do on 0.5.0."""
+"""Programs that keep the contract end without a question of Hawser's, in both releases."""
 
 import os
 import pathlib
@@ -9,10 +9,10 @@ import shutil
 import subprocess
 import sys
 
+import previous
 import pytest
 from outside import output
 from pages import blocks
-from test_layout import files_of
 from wait import until
 
 from hawserdb import durable
@@ -33,16 +33,12 @@ MAY_ASK = {
 }
 
 
-@pytest.fixture(params=["0.5.0", "current"])
+@pytest.fixture(params=["previous", "current"])
 def start(request, db, tmp_path):
     """A function that starts Python in ``tmp_path``, with one release of the package."""
     package = pathlib.Path(durable.__file__).parents[2]
-    if request.param == "0.5.0":
-        package = tmp_path / "released"
-        for name, text in files_of("aa4609b9", "0.5.0").items():
-            file = package / "hawserdb" / name
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_text(text)
+    if request.param == "previous":
+        package = previous.package(tmp_path)
     return lambda *arguments: subprocess.Popen(
         [sys.executable, *arguments],
         cwd=tmp_path,

@@ -5,10 +5,8 @@
 
 from __future__ import annotations
 
-import inspect
 from typing import Any
 
-from hawserdb.langgraph.server import create_app
 from model.graphs.grammar import Part
 from model.graphs.server import Server
 from model.plans import Invalid, Plan
@@ -45,9 +43,8 @@ class Fleet:
         self._plan, self._stage = plan, stage
         deploys = [event.get("fault", event) for event in plan["events"]]
         size = 1 + sum(len(each.get("fleet", ())) for each in deploys)
-        has_timeout = "deploy_timeout" in inspect.signature(create_app).parameters  # after 0.5.0
-        flags = ["--deploy-timeout", str(TIMEOUT)] if has_timeout else []
-        self.deployment = Deployment(stage, size, [*flags, "--grace", str(TIMEOUT)])
+        flags = ["--deploy-timeout", str(TIMEOUT), "--grace", str(TIMEOUT)]
+        self.deployment = Deployment(stage, size, flags)
         self.running: dict[str, Server] = {}  # by version
         self.actual, self.expected = Calls(), Calls()
 
