@@ -34,7 +34,7 @@ func TestDial_TokenForms(t *testing.T) {
 			t.Helper()
 			c, err := Dial(cfg)
 			if tc.Error || err != nil {
-				if !tc.Error || !isRefusedWithoutSecret(err) {
+				if !tc.Error || !isRefusedWithoutSecret(err) || !strings.Contains(err.Error(), tc.Cause) {
 					t.Errorf("%s: error %v", tc.Name, err)
 				}
 				return

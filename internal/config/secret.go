@@ -59,7 +59,11 @@ var bearerPrefix = regexp.MustCompile(`(?i)^(authorization:\s*)?bearer\s`)
 
 // Token returns the token in text, or "" if text has none. Its error does not quote text.
 func Token(text string) (string, error) {
-	token := Clean(text)
+	plain := string(PlainText([]byte(text)))
+	if first, size := utf8.DecodeRuneInString(strings.TrimLeft(plain, "\ufeff")); (first == utf8.RuneError && size > 0) || strings.Contains(plain, "\x00") {
+		return "", errors.New("is not UTF-8; it may be UTF-16 that lacks a byte order mark, or that a shell has read; save it as UTF-8")
+	}
+	token := Clean(plain)
 	if bearerPrefix.MatchString(token) {
 		return "", errors.New(`must contain only the token: remove "Bearer" and everything before it`)
 	}

@@ -21,6 +21,7 @@ type Case[T any] struct {
 	Name, Text string
 	Want       T
 	Error      bool
+	Cause      string // a part of the error's message
 }
 
 // Cases holds the shared test cases for parsing settings. No parse error may contain the word

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import os
 import traceback
 from pathlib import Path
 
@@ -47,11 +48,12 @@ def assert_refused(**options):
     while error:
         assert "SECRET" not in repr(error)
         error = error.__cause__ or error.__context__
+    return str(raised.value)
 
 
 def check_token(case, **options):
     if case.get("error"):
-        assert_refused(**options)
+        assert case.get("cause", "") in assert_refused(**options)
     else:
         assert Hawser(**options)._transport._credentials.headers() == {
             "Authorization": "Bearer " + case["want"]
@@ -71,8 +73,18 @@ def test_token(case, tmp_path, monkeypatch, context):
         check_token(case, context="c")
         check_token(case)
     file.unlink()
-    monkeypatch.setenv("HAWSER_TOKEN", case["text"])
-    check_token(case)
+    if "\0" not in case["text"]:
+        monkeypatch.setenv("HAWSER_TOKEN", case["text"])
+        check_token(case)
+
+
+def test_variables_that_a_shell_has_read_from_utf_16_files(monkeypatch):
+    mark = os.fsdecode(b"\xff\xfe")
+    monkeypatch.setenv("HAWSER_TOKEN", mark + TOKEN)
+    assert "UTF-16" in assert_refused(url="a.test")
+    monkeypatch.delenv("HAWSER_TOKEN")
+    monkeypatch.setenv("HAWSER_URL", mark + "http://a.test")
+    assert "UTF-16" in assert_refused()
 
 
 @pytest.mark.parametrize("case", CASES["addresses"], ids=lambda case: case["name"])

@@ -15,7 +15,7 @@ import { inspect } from "node:util";
 import { parseAddresses, setting } from "../src/base/setting.js";
 import { Hawser, HawserError, type HawserOptions } from "../src/index.js";
 
-type Case<T> = { name: string; text: string; want?: T; error?: boolean };
+type Case<T> = { name: string; text: string; want?: T; error?: boolean; cause?: string };
 const cases: { tokens: Case<string>[]; addresses: Case<string[]>[] } = JSON.parse(
   readFileSync(new URL("../../../../internal/config/settingtest/cases.json", import.meta.url), "utf8"),
 );
@@ -45,17 +45,18 @@ after(() => {
 
 const shown = (value: unknown) => inspect(value, { depth: null, showHidden: true });
 
-function assertRefused(options: HawserOptions): void {
+function assertRefused(options: HawserOptions, cause = ""): void {
   assert.throws(
     () => new Hawser(options),
-    (error) => error instanceof HawserError && error.code === "invalid" && !shown(error).includes("SECRET"),
+    (error) =>
+      error instanceof HawserError && error.code === "invalid" && error.message.includes(cause) && !shown(error).includes("SECRET"),
   );
 }
 
-for (const { name, text, want, error } of cases.tokens) {
+for (const { name, text, want, error, cause } of cases.tokens) {
   test(`token: ${name}`, async () => {
     const check = async (options: HawserOptions) => {
-      if (error) return assertRefused(options);
+      if (error) return assertRefused(options, cause);
       const hawser = new Hawser(options);
       assert.equal((await hawser.call("GET", "cluster")).json(), `Bearer ${want}`);
       assert.doesNotMatch(shown(hawser), /SECRET/);
@@ -69,6 +70,7 @@ for (const { name, text, want, error } of cases.tokens) {
       for (const options of [{ url, tokenFile: file }, { context: "c" }, { url }]) await check(options);
     }
     rmSync(file);
+    if (text.includes("\0")) return;
     process.env.HAWSER_TOKEN = text;
     process.env.HAWSER_URL = `\uFEFF"${url}" # local\r\n`;
     await check({});
@@ -87,6 +89,10 @@ for (const { name, text, want } of cases.addresses) {
     }
   });
 }
+
+test("an address that a shell has read from a UTF-16 file", () => {
+  assertRefused({ url: `\uFFFD\uFFFD${url}` }, "UTF-16");
+});
 
 test("other errors quote no secret", () => {
   assertRefused({ url, tokenFile: token });

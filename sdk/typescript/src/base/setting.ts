@@ -12,7 +12,7 @@ const addressForm = /^(https?:\/\/)?([\w.-]+|\[[\da-f:.]+\])(:\d{1,5})?\/?$/i;
 
 /** Decodes UTF-8, or UTF-16 with a byte order mark. With `fatal`, it throws for invalid data. */
 export function decode(data: Uint8Array, fatal = false): string {
-  const mark = data.includes(0) ? data.subarray(0, 2).join() : "";
+  const mark = data.subarray(0, 2).join();
   const encoding = mark === "255,254" ? "utf-16le" : mark === "254,255" ? "utf-16be" : "utf-8";
   return new TextDecoder(encoding, { fatal }).decode(data);
 }
@@ -20,18 +20,21 @@ export function decode(data: Uint8Array, fatal = false): string {
 const unquote = (text: string) => text.replace(/^(["'])(.*)\1$/s, "$2");
 
 /** Removes a byte order mark, comments, blank lines, and surrounding quotes and white space. */
-function clean(text: string): string {
-  const lines = text
-    .replaceAll("\0", "")
-    .replace(/^[\uFEFF\uFFFD]+/, "") // a UTF-16 byte order mark becomes U+FFFD when decoded as UTF-8
+function clean(text: string, source: string): string {
+  const lines = text // trim also removes a byte order mark
     .split(/[\r\n]/)
     .map((line) => /^("[^"]*"|'[^']*')\s*([#;].*)?$/s.exec(line.trim())?.[1] ?? line.replace(/(^|\s)[#;].*/s, "").trim());
+  if (lines.some((line) => line.includes("\0") || line.includes("\uFFFD"))) {
+    throw invalid(
+      `${source} is not UTF-8; it may be UTF-16 that lacks a byte order mark, or that a shell has read; save it as UTF-8`,
+    );
+  }
   return unquote(lines.filter(Boolean).join("\n")).trim();
 }
 
 /** Returns the token in a text, or "" if the text has none. `source` names the text in the error. */
 export function parseToken(text: string | Uint8Array, source: string): string {
-  const token = clean(text instanceof Uint8Array ? decode(text) : text);
+  const token = clean(text instanceof Uint8Array ? decode(text) : text, source);
   if (/^[!#-&(-~]*$/.test(token)) return token; // visible ASCII except quotes
   if (/^(authorization:\s*)?bearer\s/i.test(token)) {
     throw invalid(`${source} must contain exactly one token: remove "Bearer" and everything before it`);
@@ -41,7 +44,7 @@ export function parseToken(text: string | Uint8Array, source: string): string {
 
 /** Returns a list of addresses separated by commas, without users and passwords, which nodes do not use. */
 export function parseAddresses(given: string): string {
-  const text = clean(given);
+  const text = clean(given, "the address");
   const addresses = text
     .split(/[\s,]+/)
     .map((item) => item.replace(/^["']+|["']+$/g, ""))

@@ -8,13 +8,14 @@ The Go client and the TypeScript package implement the same rules. No error quot
 
 from __future__ import annotations
 
+import codecs
 import os
 import re
 
 from .errors import Invalid
 
-# The characters of a byte order mark, including that of UTF-16 when it is decoded as UTF-8.
-MARKS = "\ufeff\ufffd\udcff\udcfe"
+# A NUL, or what decoders and os.environ put in place of a byte that is not UTF-8.
+UNDECODED = re.compile("[\0\ufffd\udc80-\udcff]")
 QUOTED_LINE = re.compile(r"""("[^"]*"|'[^']*')\s*(?:[#;].*)?""")
 COMMENT = re.compile(r"(?:^|\s)[#;].*")
 TOKEN = re.compile(r"[!#-&(-~]*")  # visible ASCII except quotes
@@ -23,27 +24,28 @@ SECRET = re.compile(r"hwt_\w{16}|hawser-secret-1:|PRIVATE KEY-----")
 ADDRESS = re.compile(r"(?i)(?:https?://)?(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?/?")
 
 
-def decode(data: bytes) -> str:
-    """Decode UTF-8, or UTF-16 with a byte order mark.
-
-    Never raises: a UnicodeDecodeError would contain the data.
-    """
-    is_utf16 = data[:2] in (b"\xff\xfe", b"\xfe\xff") and b"\0" in data
-    return data.decode("utf-16" if is_utf16 else "utf-8", "replace")
+def encoding_of(data: bytes) -> str:
+    """Return the encoding of a file: UTF-16 if it has that byte order mark, and otherwise UTF-8."""
+    return "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
 
 
 def _unquote(text: str) -> str:
     return text[1:-1] if len(text) >= 2 and text[0] in "\"'" and text[-1] == text[0] else text
 
 
-def clean(text: str) -> str:
+def clean(text: str, source: str) -> str:
     """Remove a byte order mark, comments, blank lines, and surrounding quotes and white space."""
     lines = []
-    for raw in re.split(r"[\r\n]", text.replace("\0", "").lstrip(MARKS)):
+    for raw in re.split(r"[\r\n]", text.lstrip("\ufeff")):
         quoted = QUOTED_LINE.fullmatch(raw.strip())
         line = quoted[1] if quoted else COMMENT.sub("", raw).strip()
         if line:
             lines.append(line)
+    if any(UNDECODED.search(line) for line in lines):
+        raise Invalid(
+            f"{source} is not UTF-8; it may be UTF-16 that lacks a byte order mark, "
+            "or that a shell has read; save it as UTF-8"
+        )
     return _unquote("\n".join(lines)).strip()
 
 
@@ -52,7 +54,9 @@ def parse_token(text: str | bytes, source: str) -> str:
 
     ``source`` names the text in the error.
     """
-    token = clean(decode(text) if isinstance(text, bytes) else text)
+    if isinstance(text, bytes):
+        text = text.decode(encoding_of(text), "replace")  # a UnicodeDecodeError contains the data
+    token = clean(text, source)
     if BEARER.match(token):
         raise Invalid(
             f'{source} must contain exactly one token: remove "Bearer" and everything before it'
@@ -67,7 +71,7 @@ def parse_token(text: str | bytes, source: str) -> str:
 
 def parse_addresses(text: str) -> str:
     """Split addresses at commas, and drop users and passwords, which nodes do not use."""
-    text = clean(text)
+    text = clean(text, "the address")
     items = (item.strip("\"'") for item in re.split(r"[\s,]+", text))
     addresses = [re.sub(r"^(\w+://)?.*@", r"\1", item) for item in items if item]
     may_hold_secret = "@" in text or "?" in text or SECRET.search(text)

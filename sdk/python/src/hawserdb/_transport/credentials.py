@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from .._base.errors import Invalid
-from .._base.setting import check_path, decode, parse_token, variable
+from .._base.setting import check_path, encoding_of, parse_token, variable
 
 RELOAD_INTERVAL = 1.0  # minimum seconds between two checks for a changed file
 MAX_TOKEN_FILE = 16 << 10  # bytes
@@ -124,7 +124,7 @@ class Credentials:
         if self._token_file:
             with Path(self._token_file).expanduser().open("rb") as file:
                 data = file.read(MAX_TOKEN_FILE + 1)
-            token = parse_token(decode(data), self._token_file)
+            token = parse_token(data, self._token_file)
             if not token or len(data) > MAX_TOKEN_FILE:
                 raise Invalid(
                     f"{self._token_file} must contain exactly one token, "
@@ -214,8 +214,7 @@ def _read() -> tuple[Path, dict[str, Any]]:
                 "chmod 0600 it"
             )
         data = path.read_bytes()
-        text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
-        file = json.loads(text, object_pairs_hook=_reject_duplicate_keys)
+        file = json.loads(data.decode(encoding_of(data)), object_pairs_hook=_reject_duplicate_keys)
     except FileNotFoundError:
         return path, {}
     except UnicodeDecodeError as error:

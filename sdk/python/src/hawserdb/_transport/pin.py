@@ -20,7 +20,7 @@ ANY = "any"
 
 def parse_cluster(text: str | None) -> str:
     """Return the cluster id in $HAWSER_CLUSTER, or "" if there is none."""
-    text = clean(text or "")
+    text = clean(text or "", "$HAWSER_CLUSTER")
     if text and not re.fullmatch(r"[0-9A-Fa-f]{32}", text):
         raise Invalid(
             "$HAWSER_CLUSTER must be a cluster id of 32 hex digits; "
