@@ -103,7 +103,7 @@ func TestReleased_LimitsMayRise(t *testing.T) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-run", "^(TestReleased_(Rules|Logs)|TestCheckDigest_SameEntriesSameWrites)$", ".")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-run", "^(TestReleased_(Rules|Logs|GeneratedLogs)|TestCheckDigest_SameEntriesSameWrites)$", ".")
 	cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+file)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("with %d limits raised: %v\n%s", raised, err, out)

@@ -14,6 +14,7 @@ if [ -n "$(git status --porcelain)" ]; then
 	exit 1
 fi
 "${GO:-go}" test -count=1 -run '^TestReleased_' ./internal/testutil/repotest ./cmd/hawser ./fsm ./gateway -args -released.write="$commit"
+bash scripts/record-logs.sh "$commit"
 
 python=$(environment "$1" "$project_python" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt)
 

@@ -56,6 +56,18 @@ func Files(t testing.TB, name string) []string {
 	return files
 }
 
+// FilesOfAll is like [Files], but fails the test unless every release has recorded the file.
+func FilesOfAll(t testing.TB, name string) []string {
+	t.Helper()
+	files := Files(t, name)
+	for _, data := range Files(t, dataFile) {
+		if !slices.Contains(files, filepath.Join(filepath.Dir(data), name)) {
+			t.Fatalf("the release %s has no recording %s", Commit(data), name)
+		}
+	}
+	return files
+}
+
 // Commit returns the commit of the release from which the given file of compatibility data was
 // recorded.
 func Commit(file string) string { return filepath.Base(filepath.Dir(file)) }
