@@ -19,8 +19,11 @@ from journals.replay import COMPRESSED_SOURCE, JOURNALS, SOURCE, load_journals
 from outside import python
 from released import RECORDINGS
 
+# These releases have few features, and so only runs that use each feature alone.
+SMALL = {"bc06c10a", "8fa9f673"}
 COMMITS = sorted(
     {"3e359e39", previous.COMMIT, *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
+    - SMALL
 )
 BASIC = 131  # the first runs of a recording, which use each feature alone
 
@@ -42,6 +45,11 @@ def test_a_recorded_run_finishes_from_every_save(commit: str, runs: slice) -> No
     names = [*load_journals(RECORDINGS / commit)][runs]
     pattern = os.environ.get("TEST_JOURNALS") or f"^({'|'.join(names)})$"
     check_replay(RECORDINGS / commit, pattern)
+
+
+@pytest.mark.parametrize("commit", sorted(SMALL))
+def test_a_run_of_the_formats_1_and_2_finishes_from_every_save(commit: str) -> None:
+    check_replay(RECORDINGS / commit, "")
 
 
 def test_a_recording_with_compressed_workflows_is_replayed(tmp_path: pathlib.Path) -> None:
