@@ -32,8 +32,8 @@ type Appended struct {
 // A version is stored as at most 64 appends after a whole state. To stay below that limit, choose
 // an older base now and then, and send all bytes that were appended since that base.
 //
-// Append returns the errors of Save, and hawser.ErrKeyframeNeeded if the base was removed, the limit
-// is reached, or the cluster needs the whole state because it is below feature level 4.
+// Append returns the errors of Save, and hawser.ErrKeyframeNeeded if the base was removed or the limit
+// is reached.
 func (a *Agent) Append(ctx context.Context, state Appended, opts ...SaveOption) (hawser.Version, error) {
 	var o saveOptions
 	for _, opt := range opts {

@@ -29,8 +29,7 @@ type ExportStart struct {
 	// Agents is the number of agents in the export.
 	Agents uint64
 	// Last is the index of the last log entry that the export reflects. Committed is the highest
-	// index that the node knows to be committed. Both are 0 without [LastCopy], and from nodes of
-	// older releases.
+	// index that the node knows to be committed. Both are 0 without [LastCopy].
 	Committed, Last uint64
 	// Work is set if the export contains the agents' pending work after the agents; see
 	// [Client.ExportAll]. An archive of these items must set the same flag in its header.
@@ -145,8 +144,8 @@ type ImportStart struct {
 // Imported counts the agents and versions that an import created.
 type Imported struct {
 	Agents, Versions uint64
-	// Held is set if the import is unfinished because of [ImportStart].Hold. It is not set if an earlier
-	// call has completed the import, or if the leader runs a release before 0.4.0.
+	// Held is set if the import is unfinished because of [ImportStart].Hold. It is not set if an
+	// earlier call has completed the import.
 	Held bool
 }
 

@@ -48,8 +48,7 @@ type ArchivedEffect struct {
 // agent need not exist. After an error, the call can be repeated.
 //
 // Pass the returned option to the save of the archived state. That save counts as a rollback, and
-// fails with hawser.ErrRefused if the journal was deleted in between. Below feature level 7, the
-// error of RestoreJournal matches hawser.ErrUnimplemented.
+// fails with hawser.ErrRefused if the journal was deleted in between.
 func (a *Agent) RestoreJournal(ctx context.Context, j ArchivedJournal) (SaveOption, error) {
 	if a.err != nil {
 		return nil, a.err

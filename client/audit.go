@@ -74,7 +74,7 @@ type AuditQuery struct {
 }
 
 // Audit lists the audit log of the whole cluster, oldest first. The iteration stops at the first
-// error. Nodes of 0.0.1 return hawser.ErrUnimplemented.
+// error.
 func (c *Cluster) Audit(ctx context.Context, q AuditQuery) iter.Seq2[AuditEntry, error] {
 	req := &hawserv1.AuditRequest{
 		After: q.After, Identity: q.Identity, Namespace: q.Namespace, Name: q.Agent, Version: q.Version, Refused: q.Refused,

@@ -18,8 +18,7 @@ type BackupLocation struct {
 	OtherClusters []string
 }
 
-// BackupLocation describes the backup location of one node. Nodes before 0.5.0 return
-// hawser.ErrUnimplemented.
+// BackupLocation describes the backup location of one node.
 func (c *Cluster) BackupLocation(ctx context.Context) (BackupLocation, error) {
 	resp, err := hawserv1.NewClusterClient(c.client.read("backup location", "", readOptions{})).BackupLocation(ctx, &hawserv1.BackupLocationRequest{})
 	return BackupLocation{Address: resp.GetLocation(), OtherClusters: resp.GetOtherClusters()}, err

@@ -60,8 +60,7 @@ type HistoryQuery struct {
 
 // History lists the cluster's own events, oldest first, such as elections, nodes that joined or
 // left, agents that lost their owners, and rejected writes. For the actions of users and programs,
-// see [Cluster.Audit]. The iteration stops at the first error. Nodes of 0.0.1 return
-// hawser.ErrUnimplemented.
+// see [Cluster.Audit]. The iteration stops at the first error.
 func (c *Cluster) History(ctx context.Context, q HistoryQuery) iter.Seq2[Moment, error] {
 	req := &hawserv1.HistoryRequest{After: q.After, Namespace: q.Namespace, Name: q.Agent}
 	if q.Agent != "" && q.Namespace == "" {

@@ -232,12 +232,10 @@ func (b *clusterPoll) tieError() error {
 	}
 }
 
-// verifyEndpoint returns nil if the node at e belongs to the client's cluster. It queries the node
-// on each new connection, because an address can be reassigned to another machine. The client
-// cannot leave this check to the node: nodes of earlier releases execute calls that name another
-// cluster.
+// verifyEndpoint returns nil if the node at e belongs to the client's cluster, and runs a supported release.
+// It queries the node on each new connection, because an address can be reassigned to another machine.
 func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
-	if c.router.isVerified(e) {
+	if c.router.isVerified(e) && e.isSupported.Load() {
 		return nil
 	}
 	select {
@@ -246,7 +244,7 @@ func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if c.router.isVerified(e) {
+	if c.router.isVerified(e) && e.isSupported.Load() {
 		return nil
 	}
 	resp, err := nodeStatus(ctx, e)
@@ -260,6 +258,11 @@ func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
 		return wire.ToStatus(&hawser.Error{
 			Code: hawser.CodeUnavailable, Op: "endpoint", Key: e.address, Msg: cmp.Or(resp.GetReason(), "the node has not joined a cluster yet"),
 			Reason: statusFromProto(resp).ReasonCode,
+		}, wire.Leader{})
+	case !e.isSupported.Load(): // such a node would silently ignore the fields that it does not know
+		return wire.ToStatus(&hawser.Error{
+			Code: hawser.CodeUnimplemented, Op: "endpoint", Key: e.address, Reason: hawser.ReasonFeatureLevel,
+			Msg: fmt.Sprintf("the node runs a release before %s; upgrade all nodes before their clients", wire.OldestRelease),
 		}, wire.Leader{})
 	}
 	return c.checkCluster(e, resp.GetHeader())
@@ -275,6 +278,8 @@ func nodeStatus(ctx context.Context, e *endpoint) (*hawserv1.StatusResponse, err
 	resp, err := hawserv1.NewClusterClient(e.conn).Status(ctx, &hawserv1.StatusRequest{Alone: true})
 	if err == nil {
 		e.roundTrip.Store(int64(time.Since(began)))
+		level := resp.GetSelf().GetFeatureLevel() // 0 is unknown
+		e.isSupported.Store(level == 0 || level >= wire.OldestLevel)
 	}
 	return resp, err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
@@ -162,4 +163,26 @@ func TestIdentity_FewEndpointsAnswer(t *testing.T) {
 			t.Errorf("the second save took %v", took)
 		}
 	})
+}
+
+// Claim: a client sends no call to a node of a release that is too old, and names the remedy. It still
+// shows the members, and works as soon as the node is upgraded.
+func TestIdentity_RefusesAnOldNode(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		bubble(t, func(t *testing.T) {
+			own := fakecluster.Start(t, nodes)
+			own.FeatureLevel = wire.OldestLevel - 1
+			c := dialWith(t, own, client.Config{})
+			if _, err := c.Cluster().Members(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			_, err := c.Agent("a").Save(t.Context(), []byte("x"))
+			wantError(t, err, hawser.ErrUnimplemented)
+			if !strings.Contains(err.Error(), "upgrade all nodes") || own.MaxExecutions() > 0 {
+				t.Fatalf("%v, after %d executions", err, own.MaxExecutions())
+			}
+			own.FeatureLevel = wire.OldestLevel
+			save(t, c.Agent("a"))
+		})
+	}
 }

@@ -134,7 +134,7 @@ func (a *Agent) sendDelete(ctx context.Context, id hawser.RequestID, o *writeOpt
 //
 // Errors:
 //   - hawser.ErrNotFound if there is nothing to restore
-//   - hawser.ErrRefused if a new agent has the name and the delete happened below feature level 3
+//   - hawser.ErrRefused if a new agent has the name, and a release before 0.2.0 made the delete
 //   - hawser.ErrOutcomeUnknown, after which it is safe to retry
 func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 	if a.err != nil {
@@ -151,7 +151,7 @@ func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 }
 
 // DeletedAgents lists the agents that [Agent.Undelete] can restore. It filters and pages like
-// [Client.Agents]. Nodes of older releases return hawser.ErrUnimplemented.
+// [Client.Agents].
 func (c *Client) DeletedAgents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.DeletedAgent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {

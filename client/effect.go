@@ -204,7 +204,7 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 	if resp.GetEffect().GetResultInPieces() {
 		e, err = a.readResult(ctx, e)
 	}
-	if err == nil && e.ResultGone { // older nodes report a removed result with the ResultGone flag instead of an error
+	if err == nil && e.ResultGone {
 		return hawser.Effect{}, false, hawser.EffectResultGoneError(a.id, id)
 	}
 	return e, resp.GetRun(), err
@@ -265,8 +265,8 @@ type Resolution struct {
 // fails with hawser.ErrRefused if the effect is done and has its result, or if the instance that
 // began it still owns the agent.
 //
-// A resolution concerns one attempt; see [Resolution.Attempt]. From feature level 10 on, it fails with
-// hawser.ErrRefused if another attempt has begun, so a late request cannot resolve that attempt.
+// A resolution concerns one attempt; see [Resolution.Attempt]. It fails with hawser.ErrRefused if
+// another attempt has begun, so a late request cannot resolve that attempt.
 //
 //nolint:contextcheck // the budget derives from ctx
 func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (hawser.Effect, error) {

@@ -24,7 +24,7 @@ import (
 )
 
 // endpoint is one address of a node, with its connection. All fields except conn, address, timeout,
-// traffic and monitor are guarded by the router's mutex.
+// traffic, monitor and isSupported are guarded by the router's mutex.
 type endpoint struct {
 	address string
 	conn    *grpc.ClientConn
@@ -61,6 +61,8 @@ type endpoint struct {
 	// receive-only stream needs them.
 	silentCtx context.Context //nolint:containedctx // one context notifies all streams that the node has stopped responding
 	silence   context.CancelFunc
+	// isSupported is set once the node has reported a release that the client works with.
+	isSupported atomic.Bool
 	// verifySem is a lock that is held while the node's cluster id is being checked.
 	verifySem chan struct{}
 }

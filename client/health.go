@@ -57,8 +57,7 @@ func (c *Client) Findings(ctx context.Context, prefix string) iter.Seq2[hawser.A
 }
 
 // ActiveFindings is like [Client.Findings], but skips the agents that have no owner, no anomalous
-// metrics and no version from the last hour. It is much faster if most agents are idle. Nodes of
-// 0.8.0 and earlier skip no agent.
+// metrics and no version from the last hour. It is much faster if most agents are idle.
 func (c *Client) ActiveFindings(ctx context.Context, prefix string) iter.Seq2[hawser.AgentFindings, error] {
 	return c.findings(ctx, prefix, true)
 }

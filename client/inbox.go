@@ -98,7 +98,7 @@ type Drop struct {
 }
 
 // DropMessage removes a message from the agent's inbox without a save. Only a cut may keep a copy,
-// so read the message first with [Agent.Messages]. The call requires feature level 3.
+// so read the message first with [Agent.Messages].
 //
 // Errors: hawser.ErrMessageGone if the message is not in the inbox, hawser.ErrBusy while the agent
 // has an owner, and hawser.ErrOutcomeUnknown, after which it is safe to retry.

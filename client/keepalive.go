@@ -25,8 +25,6 @@ const (
 	maxRenewed = 4096
 	// maxLateWait is the time after a renewal's timeout for which its response is still awaited.
 	maxLateWait = 2 * time.Second
-	// fewReports is the number of health reports that cannot have made a renewal late.
-	fewReports = 64
 )
 
 // keepAlive renews all leases of a client on one stream, one message at a time. Its goroutine runs

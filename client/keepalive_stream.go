@@ -6,7 +6,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -34,9 +33,6 @@ type keepAliveStream struct {
 	late int
 	// left is the last stream that was abandoned and left open, or nil.
 	left *lateStream
-	// omitsReports is set if the last renewal had many health reports, and was late. Nodes before 0.8.0
-	// process the reports before they answer.
-	omitsReports bool
 	// reconnected is set if the last exchange ended because its connection was replaced.
 	reconnected bool
 	// spare is a second connection to the node, used for renewals during large transfers, or nil.
@@ -110,12 +106,11 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 			}
 			req.Followed = append(req.Followed, &hawserv1.Followed{Lease: l.id[:], Agent: wire.AgentToProto(id), Version: version})
 		}
-		if !r.omitsReports && !l.addReports(req, &size) {
+		if !l.addReports(req, &size) {
 			again = append(again, l)
 		}
 	}
 	err = r.exchange(ctx, req, asked, timeout)
-	r.omitsReports = errors.Is(err, errLateRenewal) && len(req.GetReports()) > fewReports
 	if err != nil {
 		r.drop(err)
 		err = wire.FromStatus(err)

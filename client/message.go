@@ -40,7 +40,7 @@ func WithNewMessageID(id hawser.MessageID) MessageOption {
 }
 
 // CreateRecipient creates the recipient if it does not exist, atomically with the message. Its first
-// version has an empty state. The option needs feature level 4.
+// version has an empty state.
 func CreateRecipient() MessageOption {
 	return messageOption(func(o *messageOptions) { o.create = true })
 }

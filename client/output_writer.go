@@ -78,7 +78,7 @@ type StreamWriter struct {
 }
 
 // StreamWriter returns a writer for the agent's output stream, which the caller must close. An agent
-// that has been claimed needs [Claim.StreamWriter] or a fence. Streams need feature level 4.
+// that has been claimed needs [Claim.StreamWriter] or a fence.
 func (a *Agent) StreamWriter(o StreamOptions) *StreamWriter {
 	w := &StreamWriter{
 		agent: a, check: func() error { return nil }, hurry: make(chan struct{}, 1), progress: make(chan struct{}), err: a.err,

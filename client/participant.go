@@ -86,7 +86,7 @@ func AgentOf(ctx context.Context) hawser.AgentID {
 
 // AttemptOf returns the TxnInfo.Attempt of the transaction for which a [Participant]'s callback got
 // ctx. The number is the same in every callback and owner, and higher for a later transaction with the
-// same id. It is 0 for any other context, and below feature level 7.
+// same id. It is 0 for any other context.
 func AttemptOf(ctx context.Context) uint64 {
 	attempt, _ := ctx.Value(attemptKey{}).(uint64)
 	return attempt

@@ -314,7 +314,7 @@ func TestDependencies(t *testing.T) {
 		"/client/internal/cpugate", "/client/internal/exact", "/client/internal/link", "/internal/async", "/internal/flowcontrol/retryafter",
 		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
 		"/internal/config", "/internal/config/contexts", "/internal/config/fileurl", "/internal/config/strictjson", "/internal/config/tlsutil",
-		"/internal/flowcontrol", "/internal/oldtext", "/internal/rpc/hosts", "/internal/rpc/mux", "/internal/rpc/pagetoken", "/internal/rpc/wire",
+		"/internal/flowcontrol", "/internal/rpc/hosts", "/internal/rpc/mux", "/internal/rpc/pagetoken", "/internal/rpc/wire",
 		"/internal/layout", "/internal/storage/atomicfile", "/internal/suggest", "/internal/versiontime",
 	}
 	found := 0

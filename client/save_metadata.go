@@ -28,9 +28,8 @@ func (a *Agent) setMetadata(req *hawserv1.SaveRequest, o *saveOptions) {
 	if !o.hasSchema && p.hasState { // the schema of a version that the program has not read says nothing about its state
 		req.Schema = p.schema
 	}
-	labels := o.labels
-	if labels == nil && p.wake != nil && !a.isDue {
-		labels = p.wake.labels
+	req.Labels = o.labels
+	if o.labels == nil && p.wake != nil && !a.isDue {
+		req.Labels = p.wake.labels
 	}
-	req.Labels = wire.GuardLabels(labels, o.tags)
 }

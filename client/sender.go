@@ -385,7 +385,6 @@ func (c *Client) Send(ctx context.Context, agent string, payload []byte, opts ..
 //
 // A [Sender] whose session has ended opens a new one, but gets hawser.ErrRefused for up to 90 s if
 // its session was younger than 30 s. A message with an unknown outcome can no longer be retried.
-// Nodes of 0.1.0 and earlier return hawser.ErrUnimplemented.
 func (c *Client) EndSessions(ctx context.Context, identity string) (uint64, error) {
 	return c.endSessions(ctx, &hawserv1.EndSessionsRequest{Namespace: c.cfg.Namespace, Identity: identity})
 }

@@ -253,37 +253,29 @@ func TestAgent_RemoveVersions(t *testing.T) {
 	})
 }
 
-// Versions can be filtered by label, even if the nodes do not support the filter.
+// Versions can be filtered by label.
 func TestAgent_VersionsWithLabels(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		cluster, c := start(t, 3)
+		_, c := start(t, 3)
 		a := c.Agent("a")
 		for i := range 7 {
 			if _, err := a.Save(t.Context(), []byte{byte(i)}, client.Label("run", fmt.Sprint(i%2)), client.Label("step", fmt.Sprint(i))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for _, ignores := range []bool{false, true} {
-			cluster.SetFault(fakecluster.Always("Versions", func(_ context.Context, call fakecluster.Call) (any, error) {
-				if ignores { // ignore the label filter, as nodes of 0.0.1 do
-					call.Request.(*hawserv1.VersionsRequest).Labels = nil
+		for want, opts := range map[string][]client.ListOption{
+			"[7 5 3 1]": {client.HasLabel("run", "0")}, "[6 4]": {client.HasLabel("run", "1"), client.Limit(2)},
+			"[4]": {client.HasLabel("run", "1"), client.HasLabel("step", "3")}, "[]": {client.HasLabel("walk", "")},
+		} {
+			found := []uint64{}
+			for v, err := range a.Versions(t.Context(), opts...) {
+				if err != nil {
+					t.Fatal(err)
 				}
-				return call.Execute()
-			}))
-			for want, opts := range map[string][]client.ListOption{
-				"[7 5 3 1]": {client.HasLabel("run", "0")}, "[6 4]": {client.HasLabel("run", "1"), client.Limit(2)},
-				"[4]": {client.HasLabel("run", "1"), client.HasLabel("step", "3")}, "[]": {client.HasLabel("walk", "")},
-			} {
-				found := []uint64{}
-				for v, err := range a.Versions(t.Context(), opts...) {
-					if err != nil {
-						t.Fatal(err)
-					}
-					found = append(found, v.Number-aged.Version(0))
-				}
-				if got := fmt.Sprint(found); got != want {
-					t.Errorf("ignores labels %t: found %s, want %s", ignores, got, want)
-				}
+				found = append(found, v.Number-aged.Version(0))
+			}
+			if got := fmt.Sprint(found); got != want {
+				t.Errorf("found %s, want %s", got, want)
 			}
 		}
 		heads, revision, err := c.Heads(t.Context(), []hawser.AgentID{{Namespace: "default", Name: "b"}, a.ID()})

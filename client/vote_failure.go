@@ -31,7 +31,7 @@ type failureReporter struct {
 
 // report replaces the error to send.
 func (r *failureReporter) report(ctx context.Context, err error) {
-	if r.ballot.attempt == 0 { // the cluster is below feature level 7
+	if r.ballot.attempt == 0 { // a release before 0.6.0 began the transaction
 		return
 	}
 	r.last.Store(new(failureText(err)))

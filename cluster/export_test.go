@@ -80,7 +80,7 @@ func EncryptionKeyID(n *Node) string { return n.keys.SecretID() }
 
 // Secrets returns the number of cluster secrets that n accepts.
 func Secrets(n *Node) int {
-	if n.secret.current.Load().Other() == nil {
+	if n.secret.current.Load().Next == nil {
 		return 1
 	}
 	return 2

@@ -30,7 +30,7 @@ const maxHeaderBytes = 80 << 10
 //
 //	/healthz  200 while the node runs, 503 after it has halted
 //	/readyz   200 while the node can serve calls: it knows a leader and has caught up
-//	/metrics  Prometheus text format; ?names=old selects the names of earlier versions
+//	/metrics  Prometheus text format
 //
 // With access control, the metrics have all their labels only for callers that may read everything.
 // Without it, they have all labels only if the request uses a known host name of the node. Other
@@ -49,7 +49,7 @@ type httpServer struct {
 // http.ResponseController. Close waits briefly for requests in flight.
 func (n *Node) HandleHTTP(h http.Handler) { n.http.fallback.Store(&h) }
 
-func serveHTTP(l net.Listener, metrics gatherers, n *Node) *httpServer {
+func serveHTTP(l net.Listener, metrics prometheus.Gatherer, n *Node) *httpServer {
 	mux := http.NewServeMux()
 	mux.Handle("GET /healthz", n.restrictProbe(n.probe(n.healthy)))
 	mux.Handle("GET /readyz", n.restrictProbe(n.probe(n.readyByName)))
@@ -79,29 +79,18 @@ func serveHTTP(l net.Listener, metrics gatherers, n *Node) *httpServer {
 	return h
 }
 
-// metricsPage returns the handler of /metrics. It serves the old metric names if the query has
-// names=old.
-func metricsPage(m gatherers, readsAll func(*http.Request) bool) probeHandler {
+// metricsPage returns the handler of /metrics.
+func metricsPage(m prometheus.Gatherer, readsAll func(*http.Request) bool) probeHandler {
 	page := func(g prometheus.Gatherer) http.Handler {
 		return promhttp.HandlerFor(g, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
 	}
-	pages := func(m gatherers) http.HandlerFunc {
-		metrics, old := page(m.metrics), page(m.old)
-		return func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Get("names") == "old" {
-				old.ServeHTTP(w, r)
-				return
-			}
-			metrics.ServeHTTP(w, r)
-		}
-	}
-	all, nameless := pages(m), pages(gatherers{metrics: publicMetrics{m.metrics}, old: publicMetrics{m.old}})
+	all, nameless := page(m), page(publicMetrics{m})
 	return func(w http.ResponseWriter, r *http.Request, isBrief bool) {
 		if !isBrief && readsAll(r) {
-			all(w, r)
+			all.ServeHTTP(w, r)
 			return
 		}
-		nameless(w, r)
+		nameless.ServeHTTP(w, r)
 	}
 }
 

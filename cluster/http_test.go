@@ -118,7 +118,7 @@ func TestHTTP_SlowRequestDoesNotFailTheStop(t *testing.T) {
 func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.HTTPHosts = []string{"hawser.example"} }))
 	names := func(host, token string) bool {
-		for _, path := range []string{"/healthz", "/readyz", "/metrics?names=old"} {
+		for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 			if status, text := overHTTP(t, c, "GET "+path, host, token, ""); status != http.StatusOK || host == "page.example" && token == "" && strings.Contains(text(), "board/plan") {
 				t.Errorf("%s by %q: status %d, or it names the agent", path, host, status)
 			}

@@ -66,12 +66,10 @@ func TestMetrics_ProcessOnlyInRealTime(t *testing.T) {
 	check := func(t *testing.T, n *cluster.Node, want bool) {
 		t.Helper()
 		lintMetrics(t, n)
-		for _, query := range []string{"", "?names=old"} {
-			page := string(metricsOf(t, n, query))
-			for _, prefix := range []string{"go_", "process_"} {
-				if got := strings.Contains(page, "\n"+prefix); got != want {
-					t.Errorf("/metrics%s has %s metrics: got %t, want %t", query, prefix, got, want)
-				}
+		page := string(metricsOf(t, n, ""))
+		for _, prefix := range []string{"go_", "process_"} {
+			if got := strings.Contains(page, "\n"+prefix); got != want {
+				t.Errorf("/metrics has %s metrics: got %t, want %t", prefix, got, want)
 			}
 		}
 	}
@@ -86,8 +84,7 @@ func TestMetrics_ProcessOnlyInRealTime(t *testing.T) {
 }
 
 // The exported metrics follow the Prometheus conventions, by the rules of "promtool check metrics".
-// The leader's metrics name the members and the writing agents. The names of earlier versions are
-// available on request.
+// The leader's metrics name the members and the writing agents.
 func TestMetrics_Conventions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -114,12 +111,6 @@ func TestMetrics_Conventions(t *testing.T) {
 		})
 		for i := range 3 {
 			lintMetrics(t, c.Node(i))
-		}
-		old := string(metricsOf(t, c.Node(c.Leader()), "?names=old"))
-		for _, name := range []string{"hawser_ready", "hawser_pruned_versions", "hawser_client_calls_refused", "hawser_raft_commitTime_count", "hawser_raft_apply"} {
-			if !strings.Contains(old, "\n"+name+" ") {
-				t.Errorf("among the old names there is no %s", name)
-			}
 		}
 	})
 }
@@ -159,7 +150,7 @@ func TestMetrics_NameNoTenantWithoutFullAccess(t *testing.T) {
 		})
 		names, hidden := regexp.MustCompile(`default/|patients|oncology`), regexp.MustCompile(`\{(agent|queue)=.*\}`)
 		for _, token := range []string{"", partial} {
-			for _, path := range []string{"/healthz", "/readyz", "/metrics", "/metrics?names=old"} {
+			for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 				full, page := get(path, root), "\n"+get(path, token)
 				if name := names.FindString(page); name != "" {
 					t.Errorf("%s contains %q", path, name)

@@ -17,7 +17,7 @@ import (
 // other label may name a tenant's namespace, agent, queue or topic.
 var publicLabels = []string{
 	"code", "member", "method", "name", "stage",
-	"node_state", "peer_id", "rpc_type", "rpcType", "version", // of the Raft and gossip libraries, and of the Go runtime
+	"node_state", "peer_id", "rpc_type", "version", // of the Raft and gossip libraries, and of the Go runtime
 }
 
 // gaugeAggregates specifies how to combine the series of each gauge that has a label outside of

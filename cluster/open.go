@@ -169,7 +169,7 @@ func (n *Node) openPort(ports listener.Set) error {
 		CallOptions: []grpc.DialOption{
 			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
 		},
-		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.componentLog("peer"),
+		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Next, Logger: n.componentLog("peer"),
 		Resolve: n.addressBook.Resolve, Fallback: n.gossipedPeerAddress, Lookup: n.hosts.LookupNetIP,
 		Identity: func() peer.Identity {
 			id, _ := n.dir.Node().State().Identity()

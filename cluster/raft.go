@@ -163,6 +163,11 @@ func (r *replica) Demote(ctx context.Context, id string, prevIndex uint64) error
 	return r.change(ctx, func(raft *consensus.Replica) error { return raft.Demote(ctx, id, prevIndex) })
 }
 
+// barrier waits until this leader has applied all entries of earlier terms.
+func (r *replica) barrier(ctx context.Context) error {
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.Barrier(ctx) })
+}
+
 // Transfer implements membership.Raft. Once a voter can take over, Transfer pauses the proposer:
 // new commands are redirected, and commands in flight finish first. The transfer therefore leaves
 // no command with an unknown outcome.
@@ -270,6 +275,7 @@ func (n *Node) raftConfig() consensus.Config {
 		OnConfiguration: n.onConfiguration,
 		OnOffer:         n.catchUp.OnOffer,
 		CheckHealthy:    n.checkStateHealthy,
+		CheckReplayed:   n.checkHold,
 		OnElectionChange: func() {
 			select {
 			case n.replica.electionChanged <- struct{}{}:

@@ -41,6 +41,9 @@ func (n *Node) status() *hawserv1.StatusResponse {
 		if leader == "" {
 			resp.Reason = "no leader is known"
 		}
+		if below := n.belowFloor(); below != "" && leader != "" {
+			resp.Reason = below
+		}
 		if p := n.catchUp.Progress(); p.Source != "" {
 			resp.Reason = p.String()
 		}

@@ -18,20 +18,14 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a partly undone commit raises its condition already during an upgrade from 0.6.0. An
-// acknowledgement, a permit and if_missing are refused until the upgrade is finished. The acknowledgement
-// then ends the condition, and the permit lets the id commit exactly once more.
+// Claim: a partly undone commit raises its condition. An acknowledgement ends the condition, and a permit
+// lets the id commit exactly once more.
 func TestTransact_Undone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		nodes := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
-			cfg.HoldUpgrade = cluster.HoldUntilFinished
-			cfg.DataDir = compat.Data(t, "0f5879d2")
-		})
+		nodes := simtest.StartCluster(t, 1)
 		withAPI(t, nodes)
 		c, ctx := nodes.Client(), t.Context()
 		expect := func(what string, err, want error) {
@@ -69,14 +63,6 @@ func TestTransact_Undone(t *testing.T) {
 		}
 		undo(commit.Participants[0])
 		awaitCondition(1)
-		_, err = c.AcknowledgeUndo(ctx, commit, "")
-		expect("an acknowledgement at level 7", err, hawser.ErrUnimplemented)
-		_, err = c.PermitTxn(ctx, commit, "")
-		expect("a permit at level 7", err, hawser.ErrUnimplemented)
-		saveIfMissing("payer", http.StatusNotImplemented)
-
-		_, err = c.Cluster().FinishUpgrade(ctx)
-		expect("the upgrade", err, nil)
 		saveIfMissing("payer", http.StatusPreconditionFailed)
 		saveIfMissing("", http.StatusBadRequest)
 		saveIfMissing("unused", http.StatusCreated)

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a cluster with the data of an earlier release keeps its feature level while the upgrade is
+// Claim: a cluster with the data of the previous release keeps its feature level while the upgrade is
 // held. The hold ends when the operator finishes the upgrade or when the hold expires. A new
 // cluster is never held.
 func TestNode_HoldsAnUpgrade(t *testing.T) {
@@ -42,31 +42,25 @@ func TestNode_HoldsAnUpgrade(t *testing.T) {
 			return nil
 		})
 	}
-	releases := map[string]string{
-		"0.1.0": "bc06c10a", "0.2.0": "8fa9f673", "0.3.0": "3e359e39", "0.4.0": "0c0f2053", "0.5.0": "aa4609b9", "0.6.0": "0f5879d2",
-		"0.7.0": "0a433c7d", "0.8.0": "4852edbd", "0.9.0": "f45d2738",
-	}
-	for release, commit := range releases {
-		t.Run(release+" by command", func(t *testing.T) {
-			simtest.Run(t, func(t *testing.T) {
-				c := start(t, commit, cluster.HoldUntilFinished)
-				await(t, c, true)
-				time.Sleep(1500 * time.Millisecond) // if the upgrade were not held, the feature level would rise within a second
-				await(t, c, true)
-				for range 2 {
-					if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {
-						t.Fatalf("level %d: %v", level, err)
-					}
+	t.Run("by command", func(t *testing.T) {
+		simtest.Run(t, func(t *testing.T) {
+			c := start(t, compat.Previous(t), cluster.HoldUntilFinished)
+			await(t, c, true)
+			time.Sleep(1500 * time.Millisecond) // if the upgrade were not held, the feature level would rise within a second
+			await(t, c, true)
+			for range 2 {
+				if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {
+					t.Fatalf("level %d: %v", level, err)
 				}
-				await(t, c, false)
-			})
+			}
+			await(t, c, false)
 		})
-		t.Run(release+" by time", func(t *testing.T) {
-			simtest.Run(t, func(t *testing.T) {
-				await(t, start(t, commit, time.Second), false)
-			})
+	})
+	t.Run("by time", func(t *testing.T) {
+		simtest.Run(t, func(t *testing.T) {
+			await(t, start(t, compat.Previous(t), time.Second), false)
 		})
-	}
+	})
 	t.Run("new cluster", func(t *testing.T) {
 		simtest.Run(t, func(t *testing.T) {
 			await(t, start(t, "", cluster.HoldUntilFinished), false)

@@ -26,6 +26,10 @@
 // Each command carries the feature level that introduced it. A command of an unknown kind, or of a
 // level above the machine's, stops the replica with halt.Level; it is never skipped.
 //
+// Levels below [MinLevel] only replay. The engine has no log of its own, so a directory of any release
+// can hold unapplied entries, and replicas compare digests. Every rule of every level therefore stays.
+// A leader leaves those levels with its first entry, so code outside this package never checks for them.
+//
 // A released level never changes. A new feature is gated by the newest level, which is unreleased:
 //   - A new command is a type with its methods (see [Command]) and a line with [table.Level11] in
 //     commandTypes.

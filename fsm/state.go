@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// firstLevel is the feature level of a new machine.
+// firstLevel is the feature level of an empty machine, at which the log of every release begins.
 const firstLevel = 1
 
 // checkFormat returns a *halt.Error with reason Level if the stored state is from an incompatible

@@ -96,7 +96,7 @@ type agentsRequest struct {
 	paged
 	reading
 	Prefix   string     `query:"prefix" doc:"name prefix, in whole path segments"`
-	Tags     wantedTags `query:"tag" doc:"only agents with this tag, sorted by their order, highest first; up to 4, which must all match. Needs feature level 5"`
+	Tags     wantedTags `query:"tag" doc:"only agents with this tag, sorted by their order, highest first; up to 4, which must all match"`
 	Contains string     `query:"contains" doc:"only names that contain this text, ignoring case; a page may then be short or empty even if more pages follow"`
 	Detail   bool       `query:"detail" doc:"if true, include inbox, sizes and status; a page then has at most 100 agents"`
 }
@@ -221,7 +221,7 @@ type removeRequest struct {
 	named
 	writing
 	Purge     bool `query:"purge" doc:"delete the agent permanently, so that it cannot be undeleted"`
-	IfDeleted bool `header:"If-Deleted" doc:"true: fail with conflict if the agent has a version, so that a delayed purge spares a new agent. Nodes before 0.8.0 ignore it"`
+	IfDeleted bool `header:"If-Deleted" doc:"true: fail with conflict if the agent has a version, so that a delayed purge spares a new agent"`
 }
 
 type removeAnswer struct {

@@ -33,7 +33,7 @@ type savePart struct {
 	Delta       bool              `json:"delta,omitempty" doc:"true: a delta against the version in if_match follows (internal/codec/delta/FORMAT.md). It requires sha256. Nodes before 0.9.0 refuse both fields as invalid"`
 	SHA256      string            `json:"sha256,omitempty" doc:"the SHA-256 of the whole state, in hex; the node rejects a state that does not match"`
 	Match       *uint64           `json:"if_match,omitempty" doc:"the expected newest version, or 0 for none; omit to save unconditionally"`
-	Missing     []string          `json:"if_missing,omitempty" exact:"true" doc:"other agents that must have no version, at most 64 in all parts; needs feature level 8"`
+	Missing     []string          `json:"if_missing,omitempty" exact:"true" doc:"other agents that must have no version, at most 64 in all parts"`
 	Seen        *seen             `json:"seen,omitzero" doc:"same as the Hawser-Seen header; an Idempotency-Key requires either seen or if_match"`
 	Fence       jsonview.Fence    `json:"fence,omitzero"`
 	Labels      map[string]string `json:"labels,omitempty"`
@@ -50,7 +50,7 @@ type savePart struct {
 type sendPart struct {
 	Agent  string            `json:"agent" required:"true" exact:"true"`
 	Labels map[string]string `json:"labels,omitempty"`
-	Create bool              `json:"create,omitempty" doc:"create a missing recipient with an empty first version; needs feature level 4"`
+	Create bool              `json:"create,omitempty" doc:"create a missing recipient with an empty first version"`
 	jsonview.Payload
 }
 

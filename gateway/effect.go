@@ -124,8 +124,7 @@ func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswe
 
 type resolveRequest struct {
 	named
-	// Older nodes ignore IfAttempt and Key. They would refuse a JSON field, or a header that begins with Hawser-.
-	IfAttempt  int32  `header:"If-Attempt" doc:"the effect's attempt whose outcome was determined; default: the current attempt. From feature level 10 on, another attempt refuses the request"`
+	IfAttempt  int32  `header:"If-Attempt" doc:"the effect's attempt whose outcome was determined; default: the current attempt. Another attempt refuses the request"`
 	Key        string `header:"Idempotency-Key" doc:"a random text, the same for all retries; with it and If-Attempt, a retry succeeds even if the first request has let the next attempt begin"`
 	Attempt    uint64 `header:"Hawser-Attempt" doc:"attempt number of the request; 2 or higher for a retry. This route ignores it"`
 	Resolution struct {
@@ -144,7 +143,7 @@ func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*jsonvi
 	}
 	r := client.Resolution{Reason: in.Resolution.Reason, Force: in.Resolution.Force, Attempt: uint32(in.IfAttempt)}
 	if in.Key != "" {
-		digest := sha256.Sum256([]byte(in.Key)) // earlier releases accepted any key
+		digest := sha256.Sum256([]byte(in.Key)) // a key can be any text
 		copy(r.Nonce[:], digest[:])
 	}
 	switch in.Resolution.State {

@@ -128,8 +128,8 @@ func nonceOf(b []byte) (n nonce) {
 // claiming holds the headers with which a save replaces separate calls that claim or release the
 // agent, or continues its step. The request types of routes that save embed it.
 type claiming struct {
-	EndLease  *nonce `header:"Hawser-End-Lease" doc:"the id of a lease to end atomically with the save. The lease must hold the claim in Hawser-Fence, and nothing else. Needs feature level 4"`
-	IfUnowned bool   `header:"Hawser-If-Unowned" doc:"true: save without a fence, even if the agent was claimed before, but fail with busy while it has an owner. Needs feature level 4"`
+	EndLease  *nonce `header:"Hawser-End-Lease" doc:"the id of a lease to end atomically with the save. The lease must hold the claim in Hawser-Fence, and nothing else"`
+	IfUnowned bool   `header:"Hawser-If-Unowned" doc:"true: save without a fence, even if the agent was claimed before, but fail with busy while it has an owner"`
 
 	KeepCommits  bool   `header:"Keep-Commits" doc:"true: the save does not end the agent's step. Otherwise a save with a fence forgets the commits of that step"`
 	ForgetScopes scopes `header:"Forget-Scope" doc:"with Keep-Commits, a percent-encoded scope whose commits the save forgets nevertheless; repeatable"`

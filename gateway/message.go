@@ -19,9 +19,9 @@ type sendRequest struct {
 	named
 	Session  nonce          `query:"session" doc:"the sender's session id, 32 random hex digits; a retry with the same session and sequence is delivered only once"`
 	Sequence uint64         `query:"sequence" doc:"the message's number in the session, starting at 1; wait for the response before you send the next message"`
-	Create   bool           `query:"create" doc:"create a missing recipient with an empty first version; needs feature level 4"`
+	Create   bool           `query:"create" doc:"create a missing recipient with an empty first version"`
 	Check    bool           `query:"check" doc:"send nothing, but check a question that was sent with the same request: message_gone means send it again, and refused that it will get no answer"`
-	Fence    jsonview.Fence `header:"Asker-Fence" doc:"for a question: the fence of the agent in the label hawser.answer-to. Nodes before 0.6.0 ignore it"`
+	Fence    jsonview.Fence `header:"Asker-Fence" doc:"for a question: the fence of the agent in the label hawser.answer-to"`
 	Attempt  uint64         `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
 	Instance string         `header:"Hawser-Instance" doc:"name of the sending process"`
 	Labels   labels         `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`

@@ -10,8 +10,7 @@ import (
 
 // A client that limits its large transfers cannot know the size of a response in advance, and an abort
 // comes too late for the bytes that are already on the link. So the client sends Max-Body-Size, and repeats
-// the request in its turn if the node has omitted the body. The names lack the prefix "Hawser-", because
-// older nodes refuse unknown headers with that prefix.
+// the request in its turn if the node has omitted the body.
 const (
 	maxBodyHeader = "Max-Body-Size"
 	omittedHeader = "Omitted-Body-Size"

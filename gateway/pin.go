@@ -13,9 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// pinHeader names the cluster that a request is for, and the cluster that a response comes from. It
-// lacks the prefix "Hawser-", because nodes of earlier releases reject unknown headers with that
-// prefix.
+// pinHeader names the cluster that a request is for, and the cluster that a response comes from.
 const pinHeader = "Cluster-Id"
 
 // checkPin rejects a request that is for another cluster, unless this cluster has replaced that

@@ -32,7 +32,7 @@ type dueRequest struct {
 		TTL       uint32     `json:"ttl_ms,omitempty" doc:"how long each lease lasts without a renewal: 500 to 3600000; default: 3000"`
 		Wait      uint32     `json:"wait_ms,omitempty" doc:"how long to wait for a due agent, up to 60000"`
 		Instance  string     `json:"instance,omitempty" doc:"name of the process that holds the leases; default: http"`
-		Agent     string     `json:"agent,omitempty" exact:"true" doc:"claim only this agent, even if it is not due, and wait only for its limit; needs feature level 5"`
+		Agent     string     `json:"agent,omitempty" exact:"true" doc:"claim only this agent, even if it is not due, and wait only for its limit"`
 	} `body:"json"`
 }
 

@@ -13,7 +13,7 @@ import (
 
 // tagging holds the headers that replace an agent's tags. The request types of saves embed it.
 type tagging struct {
-	Tags      agentTags `header:"Hawser-Tag" doc:"a percent-encoded tag; repeatable. The tags replace the agent's tags and order, which a save otherwise keeps. Needs feature level 5"`
+	Tags      agentTags `header:"Hawser-Tag" doc:"a percent-encoded tag; repeatable. The tags replace the agent's tags and order, which a save otherwise keeps"`
 	Order     *uint64   `header:"Hawser-Order" doc:"with Hawser-Tag: sorts the agent in lists by tag, from 1 to 2^53-1; default: its creation time in Unix microseconds"`
 	ClearTags bool      `header:"Hawser-Clear-Tags" doc:"if true, remove the agent's previous tags even without Hawser-Tag"`
 }

@@ -59,8 +59,8 @@ type undeleteAnswer struct {
 	Report  rewind.Report `json:"report,omitzero" doc:"the work that the undelete starts"`
 }
 
-// undelete makes dozens of reads that depend on each other. They are local, because clients before
-// 0.8.0 wait only 2 s for the response.
+// undelete makes dozens of reads that depend on each other. They are local, so that the response does
+// not wait for a round trip each.
 func (s *Server) undelete(ctx context.Context, in *undeleteRequest) (*undeleteAnswer, error) {
 	ctx, err := s.withLocalReads(ctx, in.id)
 	if err != nil {

@@ -170,7 +170,7 @@ func (l *wanted) UnmarshalText(text []byte) error {
 }
 
 // encodedFilter is the part of a request that selects labels whose keys contain "=". It is a separate
-// parameter because "%" is literal in the parameter label, and so that older nodes reject the request.
+// parameter because "%" is literal in the parameter label.
 type encodedFilter struct {
 	Encoded labels `query:"encoded_label" doc:"like label, with the key and the value percent-encoded, so that the key can contain ="`
 }

@@ -114,7 +114,7 @@ func PositionOf(b []byte) Position {
 	return Position{binary.BigEndian.Uint64(b), int64(binary.BigEndian.Uint64(b[8:]))}
 }
 
-// IsExtended reports whether item needs archive format 4, which release 0.2.0 cannot read.
+// IsExtended reports whether item needs archive format 4.
 func IsExtended(item Item) bool {
 	p, ok := item.(*Policy)
 	return ok && p.Retention.ExpireFinishedAfter != 0

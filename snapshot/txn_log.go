@@ -68,7 +68,7 @@ type TxnUndo struct {
 	Permitted bool
 }
 
-// NeedsTxnLog reports whether item needs archive format 5, which release 0.5.0 cannot read.
+// NeedsTxnLog reports whether item needs archive format 5.
 func NeedsTxnLog(item Item) bool {
 	switch item := item.(type) {
 	case *TxnLogMarker, *TxnLog, *TxnRollback, *Decision, *KeptInboxes, *KeptMessage:

@@ -83,8 +83,7 @@ func (f *poolRunner[S]) shedLoad(ctx context.Context, lease *client.Lease) error
 }
 
 // limitName formats a member's limit on agents for use in the name of its lock. A soft limit, which
-// the member may exceed, is marked with a leading 0. Members of older releases ignore that mark and
-// parse the same number.
+// the member may exceed, is marked with a leading 0.
 func limitName(limit int, soft bool) string {
 	if soft {
 		return "0" + strconv.Itoa(limit)

@@ -59,7 +59,7 @@ func TestShares(t *testing.T) {
 }
 
 // Claim: a soft limit is respected while other members have capacity, and never leaves an agent
-// without a member. Members of older releases read it as a hard limit.
+// without a member.
 func TestShares_SoftLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		agents int

@@ -60,13 +60,13 @@ const (
 // limit, the agent is postponed instead, so that the recipient can run. That is no failure, but the step is
 // repeated. Its effects are not. A save with [client.EffectDone] or [client.EffectFailed] is never postponed.
 //
-// With Config.Participant, a transaction wakes its participants for their votes, from feature level 9 on.
-// A vote ignores the agent's wake time, limit and backoff, changes none of them, and causes no step.
+// With Config.Participant, a transaction wakes its participants for their votes. A vote ignores the
+// agent's wake time, limit and backoff, changes none of them, and causes no step.
 //
 // When ctx ends, running steps get Config.Grace to finish, and Serve returns nil. Votes continue until the
 // last step has ended, and their running callbacks then get Config.Grace too. Serve returns an
-// error if the configuration is invalid, or if the cluster permanently refuses to grant claims.
-// While the cluster is unavailable or below feature level 4, Serve logs a warning and retries.
+// error if the configuration is invalid, or if the cluster permanently refuses to grant claims. While
+// the cluster is unavailable, Serve logs a warning and retries.
 func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step[S]) error {
 	if err := s.withDefaults(step); err != nil {
 		return err

@@ -6,6 +6,7 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net"
 	"time"
@@ -83,6 +84,9 @@ type Config struct {
 	// OnElectionChange is called when the result of [Replica.ElectionState] may have a new term,
 	// leader or role, on the same goroutine as OnLeadership. It must not block. May be nil.
 	OnElectionChange func()
+	// CheckReplayed is called before raft starts, once the entries that are known to be committed are applied.
+	// unapplied yields the rest of the log. An error fails Open. It may be nil.
+	CheckReplayed func(unapplied iter.Seq[fsm.Entry]) error
 	// CheckHealthy returns an error if the state machine's state must not be sent to another
 	// replica. If CheckHealthy is nil, the state may always be sent.
 	CheckHealthy func() error

@@ -23,8 +23,7 @@
 // If the leader's log no longer contains the entries that a replica needs, raft sends
 // InstallSnapshot. The leader's transport turns that into an offer without data, and the replica's
 // transport answers it without involving raft (transport_receive.go). The replica's owner fetches a
-// checkpoint (package catchup), closes the replica, calls [InstallCheckpoint], and reopens the replica. Only
-// nodes of releases 0.0.1 and 0.1.0 ask for the data (snapshot_sender.go).
+// checkpoint (package catchup), closes the replica, calls [InstallCheckpoint], and reopens the replica.
 //
 // # Quarantine
 //

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 
 	"github.com/hashicorp/raft"
 
@@ -198,4 +199,18 @@ func decodeIntent(b []byte) (entryID, error) {
 		return entryID{}, fmt.Errorf("invalid entry: %w", err)
 	}
 	return id, nil
+}
+
+const maxFileName = 128
+
+// fileNames matches the names of the engine's checkpoint files.
+var fileNames = regexp.MustCompile(`^([0-9]{6,20}\.(sst|blob|log)|(MANIFEST|OPTIONS)-[0-9]{6,20}|CURRENT|marker\.[a-z-]{1,40}\.[0-9]{6,20}\.[A-Za-z0-9-]{1,60})$`)
+
+// CheckFileName returns an error unless name is a valid name for a checkpoint file. A file received
+// from another node must not be created under any other name.
+func CheckFileName(name string) error {
+	if len(name) > maxFileName || !fileNames.MatchString(name) {
+		return fmt.Errorf("%q is not a checkpoint file", name)
+	}
+	return nil
 }

@@ -69,6 +69,9 @@ func Open(cfg Config) (*Replica, error) {
 		r.lastSnapshot = snapshotPoint{at: time.Now(), applied: r.appliedIndex()}
 		err = r.replayCommitted()
 	}
+	if err == nil && cfg.CheckReplayed != nil {
+		err = cfg.CheckReplayed(r.unapplied)
+	}
 	if err != nil {
 		if he, ok := errors.AsType[*halt.Error](err); ok && he.Reason == halt.Damaged {
 			err = errors.Join(err, Quarantine(cfg.FS, cfg.Dir, err))
@@ -222,7 +225,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 	if werr := await(ctx, nil, func() raft.Future { return future }); werr != nil {
 		return errors.Join(err, fmt.Errorf("raft did not stop, so its files remain open: %w", werr))
 	}
-	return errors.Join(err, r.snaps.close(), r.closeStores())
+	return errors.Join(err, r.closeStores())
 }
 
 // closeStores closes the stores that are open.

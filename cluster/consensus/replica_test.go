@@ -352,7 +352,7 @@ func TestReplica_HungDisk(t *testing.T) {
 		// The process would exit now. Close what the replica has left open, so that its goroutines end.
 		close(disks[leader.id].release)
 		time.Sleep(time.Minute)
-		_ = errors.Join(leader.replica.snaps.close(), leader.replica.closeStores(), leader.machine.Close()) // a halted store may fail
+		_ = errors.Join(leader.replica.closeStores(), leader.machine.Close()) // a halted store may fail
 		leader.replica = nil
 	})
 }

@@ -190,6 +190,18 @@ func (r *Replica) replayCommitted() error {
 	return nil
 }
 
+// unapplied yields the entries of the log that the state machine has not applied. It stops at the first
+// unreadable entry, which checkStart has ruled out.
+func (r *Replica) unapplied(yield func(fsm.Entry) bool) {
+	_, last := r.logs.bounds()
+	for index := r.appliedIndex() + 1; index <= last; index++ {
+		logs, err := r.readBatch(index, index)
+		if entries := machineEntries(logs); err != nil || len(entries) > 0 && !yield(entries[0]) {
+			return
+		}
+	}
+}
+
 // replay applies the entries after index applied, up to last. It stops at the first unreadable
 // entry.
 func (r *Replica) replay(ctx context.Context, apply func([]fsm.Entry) ([]fsm.Applied, error), applied, last uint64) (uint64, error) {

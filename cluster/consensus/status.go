@@ -4,6 +4,7 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"reflect"
 	"time"
@@ -43,6 +44,11 @@ func (r *Replica) Propose(data []byte) error {
 		code = hawser.CodeOverloaded
 	}
 	return &hawser.Error{Code: code, Op: op, Err: err}
+}
+
+// Barrier waits until this leader has applied every entry that is in its log.
+func (r *Replica) Barrier(ctx context.Context) error {
+	return r.change(ctx, "apply the log", r.cfg.ID, (*raft.Raft).Barrier)
 }
 
 // HasState reports whether this replica has ever been part of a cluster, that is, whether it has a

@@ -84,8 +84,7 @@ func (t *transport) receive(rpc raft.RPC) {
 // follower's log matches the leader's (figure 3.1 of Ongaro's thesis). Raft commits up to the
 // follower's own last index instead, which may be an uncommitted entry of an earlier leader.
 //
-// The receiver applies the limit because leaders of older releases do not, and the sender applies it
-// because followers of older releases do not.
+// Both the sender and the receiver apply the limit.
 func limitCommitIndex(req *raft.AppendEntriesRequest) {
 	confirmed := req.PrevLogEntry + uint64(len(req.Entries))
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, confirmed)

@@ -20,12 +20,8 @@
 //	hello:  0        8        10     11    12           28        92        100        108
 //	        | magic  | format | kind | 0   | cluster id | node id | boot id | reserved |
 //
-// A node may accept two secrets, for two reasons. During a rotation, the secret's file also holds
-// the next secret ([Port.SetSecret]). And earlier builds derive a different secret from a file with
-// a byte order mark or with text around the secret. The dialer first tries the secret that last
-// worked with this acceptor, then the other secret. A flag in the first reserved byte of the
-// acceptor's hello indicates that the acceptor parses files as this build does. If the flag is not
-// set, the dialer first tries the secret that an earlier build would derive.
+// During a rotation, a node accepts two secrets ([Port.SetSecret]). The dialer first tries the secret
+// that last worked with this acceptor, and then the other one.
 //
 // The keying material binds a proof to one TLS session, so it can be neither replayed nor relayed.
 // The roles differ, so it cannot be reflected. The dialer sends its proof first, so a client

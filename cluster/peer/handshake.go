@@ -60,7 +60,7 @@ func (p *Port) exchangeProofs(ctx context.Context, c *tls.Conn, ours hello, d di
 	}
 	var more bool
 	if t.secret = d.trial; d.trial == nil {
-		t.secret, more = p.secrets.choose(theirs.identity.NodeID, t.acceptor, d.refused)
+		t.secret, more = p.secrets.choose(theirs.identity.NodeID, d.refused)
 	}
 	proof := t.prove(t.secret, roleDialer)
 	if _, err := c.Write(proof[:]); err != nil {

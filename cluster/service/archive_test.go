@@ -163,25 +163,12 @@ func TestArchive_ExportAndImport(t *testing.T) {
 	}
 }
 
-// Claim: an import of format 5 stores nothing below feature level 7, and continues if the level rises
-// after its start.
-func TestArchive_ImportAwaitsTxnLog(t *testing.T) {
-	s, l := start(t)
+// Claim: an import keeps the settings of a transaction log.
+func TestArchive_ImportsTxnLog(t *testing.T) {
+	s, _ := start(t)
 	log := &snapshot.TxnLog{Namespace: "default", Keep: 1e12, MaxBytes: 5, Since: 6, Evicted: 5}
 	items := [][]byte{snapshot.AppendItem(nil, &snapshot.TxnLogMarker{}), snapshot.AppendItem(nil, log)}
 	all := archived([]*hawserv1.ExportResponse{{Items: items}}, 0, 0)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	l.fail = func(int, fsm.Command) (bool, error) {
-		cancel() // ends the wait for the level
-		return false, nil
-	}
-	if err := s.Import(&imports{ctx: ctx, messages: all}); hawser.ReasonOf(err) != hawser.ReasonFeatureLevel {
-		t.Fatalf("below level 7: %v", err)
-	}
-	if _, err := l.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel}); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := importAll(t, s, all); err != nil {
 		t.Fatal(err)
 	}

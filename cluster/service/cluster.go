@@ -34,7 +34,7 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 	if !r.GetAlone() && !isForwarded(ctx) {
 		mergeStatuses(resp, b.Self, b.statusOfOthers(ctx, resp.GetMembers()))
 	}
-	for _, held := range resp.GetConditions() { // add each condition as a note too, because older clients show only notes
+	for _, held := range resp.GetConditions() { // the notes include every condition
 		resp.Notes = append(resp.Notes, condition.Finding{Node: held.GetNode(), Text: held.GetText()}.String())
 	}
 	return resp, nil

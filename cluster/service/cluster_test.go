@@ -16,7 +16,6 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -49,16 +48,11 @@ func TestService_RefusesCallsForAnotherCluster(t *testing.T) {
 	}
 }
 
-// The service rejects a Continue call, which records the cluster that this one has replaced, while
-// the cluster may have nodes of an earlier release.
-func TestService_ContinueNeedsTheLevel(t *testing.T) {
+// A restored cluster names the cluster that it continues.
+func TestService_Continue(t *testing.T) {
 	s, l := start(t)
 	before := wire.ClusterID{5}
-	_, err := s.Continue(t.Context(), &hawserv1.ContinueRequest{ClusterId: before[:]})
-	if !errors.Is(err, hawser.ErrUnavailable) {
-		t.Errorf("at level 1: %v", err)
-	}
-	for _, c := range []fsm.Command{&fsm.RaiseLevel{Level: table.Level2}, &history.ImportStart{Generation: 7, Revision: 9}, &history.ImportEnd{}} {
+	for _, c := range []fsm.Command{&history.ImportStart{Generation: 7, Revision: 9}, &history.ImportEnd{}} {
 		if res, err := l.apply(c); err != nil || res.Err != nil {
 			t.Fatal(err, res.Err)
 		}

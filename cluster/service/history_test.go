@@ -16,7 +16,6 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -171,7 +170,7 @@ func TestService_Pin(t *testing.T) {
 
 // Versions are removed atomically, regardless of their order and of duplicates.
 func TestService_RemoveVersions(t *testing.T) {
-	s, l := start(t)
+	s, _ := start(t)
 	for i := range uint64(4) {
 		if _, err := s.Save(t.Context(), saveOf("a", []byte{byte(i)}, i)); err != nil {
 			t.Fatal(err)
@@ -180,9 +179,6 @@ func TestService_RemoveVersions(t *testing.T) {
 	remove := func(versions ...uint64) error {
 		_, err := s.RemoveVersions(t.Context(), &hawserv1.RemoveVersionsRequest{Agent: &hawserv1.Agent{Name: "a"}, Versions: versions})
 		return err
-	}
-	if _, err := l.apply(&fsm.RaiseLevel{Level: table.Level2}); err != nil {
-		t.Fatal(err)
 	}
 	for _, tt := range []struct {
 		versions []uint64

@@ -95,6 +95,8 @@ type Backend struct {
 	// CheckUpgraded returns an error unless every member supports [fsm.MaxLevel]. It runs on the
 	// leader.
 	CheckUpgraded func() error
+	// CheckFloor returns an error if the cluster is known to be below [fsm.MinLevel].
+	CheckFloor func() error
 	// LastCopy returns all the data that the node has, including uncommitted entries.
 	LastCopy func(context.Context) (LastCopy, error)
 	// Describe returns the node's own view of itself and the cluster. The
@@ -198,13 +200,18 @@ func (s *Service) ready() (*Backend, error) {
 }
 
 // open returns the backend as the method ready does, but also fails while an archive is being
-// restored, because the agents' state is then incomplete.
+// restored, because the agents' state is then incomplete, and below [fsm.MinLevel].
 func (s *Service) open() (*Backend, error) {
 	b, err := s.ready()
-	if err == nil && b.Machine.Info().Importing {
-		err = errImporting()
+	switch {
+	case err != nil:
+		return nil, err
+	case b.Machine.Info().Importing:
+		return b, errImporting()
+	case b.Machine.Info().Level < fsm.MinLevel:
+		return b, b.CheckFloor()
 	}
-	return b, err
+	return b, nil
 }
 
 func errImporting() error {

@@ -91,13 +91,16 @@ func start(t *testing.T) (*Service, *leader) {
 	if _, err := l.apply(&fsm.LeaderStart{Term: 1, Node: "n1-00000000", ClusterID: [16]byte{1}, Generation: 42}); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := l.apply(&fsm.RaiseLevel{Level: fsm.MinLevel}); err != nil {
+		t.Fatal(err)
+	}
 	guard, err := authz.New(authz.Config{View: machine.View, Newest: readsNow{}.Wait, HasLeader: func() bool { return true }, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := New(func() (hawser.Reason, string) { return hawser.ReasonStarting, "it is starting" })
 	s.Start(&Backend{
-		Access: guard,
+		Access: guard, CheckFloor: func() error { return nil },
 		Self:   "n1-00000000", Machine: machine, Hub: hub, Gate: scrub.NewGate(), Proposer: l, Reads: readsNow{}, Members: noMembers{},
 		Leader:   func() wire.Leader { return wire.Leader{ID: "n1-00000000", Address: "127.0.0.1:1"} },
 		Term:     func() uint64 { return 1 },

@@ -257,6 +257,14 @@ func (onlyUndeletes) Undelete(_ context.Context, r *hawserv1.UndeleteRequest) (*
 	return &hawserv1.UndeleteResponse{Version: &hawserv1.Version{Agent: r.GetAgent(), Number: 7}}, nil
 }
 
+func (onlyUndeletes) DeletedAgents(context.Context, *hawserv1.DeletedAgentsRequest) (*hawserv1.DeletedAgentsResponse, error) {
+	return &hawserv1.DeletedAgentsResponse{}, nil
+}
+
+func (onlyUndeletes) Agents(context.Context, *hawserv1.AgentsRequest) (*hawserv1.AgentsResponse, error) {
+	return &hawserv1.AgentsResponse{}, nil
+}
+
 // Claim: a successful undelete exits with code 0, even if the versions cannot be listed afterwards.
 func TestUndelete_SucceedsWithoutTheList(t *testing.T) {
 	t.Parallel()

@@ -322,7 +322,7 @@ func TestHolding_Quarantine(t *testing.T) {
 	run(77)
 	run(77, "--restart", "always")
 	fencesOf(t, file, 3)
-	f.Want(t, 0, "", "agent", "release", "a", "--reason", "a test")
+	f.Want(t, 0, "", "agent", "unquarantine", "a", "--reason", "a test")
 	run(3)
 	fencesOf(t, file, 4)
 	f.Want(t, 2, "", "agent", "run", "a", "--attempts", "0", "--", "true")

@@ -33,11 +33,11 @@ func TestProcesses_Quarantine(t *testing.T) {
 	if got := f.Want(t, 2, "", "agent", "quarantine", "a/", "--reason", "wild").Stderr; !strings.Contains(got, `"a/"`) {
 		t.Errorf("got the error %q, want the name as it was typed", got)
 	}
-	f.Want(t, 1, "", "agent", "release", "a", "--reason", "it is not in there")
+	f.Want(t, 1, "", "agent", "unquarantine", "a", "--reason", "it is not in there")
 	if told := f.Want(t, 0, "", "agent", "quarantine", "a", "--reason", "spends too much").Stderr; !strings.Contains(told, `"a" is in quarantine`) {
 		t.Errorf("quarantine says %q", told)
 	}
-	f.Want(t, 0, "", "agent", "release", "a", "--reason", "fixed")
+	f.Want(t, 0, "", "agent", "unquarantine", "a", "--reason", "fixed")
 	f.Want(t, 2, "", "agent", "events", "a", "--limit", "0")
 	if out := f.Want(t, 0, "", "agent", "events", "a").Stdout; !strings.Contains(out, "quarantine") || !strings.Contains(out, "spends too much") {
 		t.Errorf("events: %s", out)

@@ -37,9 +37,6 @@ const (
 type Found struct {
 	// Open lists the agent's stored signals, and Due lists the signals that it should have.
 	Open, Due []Signal
-	// Lock is set if the agent is a durable run that needs a [NoWorker] alert. It is the name of
-	// the lock that a worker for the run's workflow would hold.
-	Lock string
 	// Owner is the holder of the agent's claim, or nil if the agent has no owner.
 	Owner *claim.Holder
 	// Again is the time at which the agent must be checked again, or zero for never.
@@ -206,28 +203,12 @@ func (f *finder) effects(_ *table.VersionRecord, owner *claim.Holder) error {
 	return err
 }
 
-// run adds a signal if the agent is a durable run that makes no progress, or that has no worker to
-// execute it.
+// run adds a signal if the agent is a durable run that makes no progress. The leader finds missing
+// workers in the runs' queues.
 func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
 	labels := Labels(head.Labels)
-	due, isDue := labels.Due()
-	switch {
-	case !isDue || !strings.HasPrefix(f.id.Name, Runs):
-	case owner != nil:
-		if labels.MayHang() {
-			f.hang(head, owner)
-		}
-	case f.claims.State.Level >= table.Level4: // from level 4 on, the leader detects missing workers from the run's queue instead
-	case f.now.Before(due):
-		f.recheckAt(due)
-	case labels.WorkersLock() != "":
-		f.recheckAt(f.now.Add(Poll))
-		lock := hawser.AgentID{Namespace: f.id.Namespace, Name: labels.WorkersLock()}
-		if _, isHeld, err := f.claims.Holding(hawser.Resource{Kind: hawser.ResourceLock, Name: lock}); err != nil || isHeld {
-			return err
-		}
-		f.Lock = lock.String()
-		f.add(NoWorker, head.Number, labels.NoWorkerText())
+	if _, isDue := labels.Due(); isDue && owner != nil && strings.HasPrefix(f.id.Name, Runs) && labels.MayHang() {
+		f.hang(head, owner)
 	}
 	return nil
 }

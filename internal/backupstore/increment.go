@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// incrementExtension differs from that of archives, so release 0.2.0 neither lists nor removes increments.
+// incrementExtension differs from that of archives, so that a listing tells the two apart by name.
 const incrementExtension = ".increment"
 
 // IncrementOf returns the file for an increment with the given header. Its name has the form

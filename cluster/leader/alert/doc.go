@@ -13,11 +13,11 @@
 // unless the state is unchanged, so it finds any change that the Finder dropped or an earlier leader
 // missed.
 //
-// From feature level 4 on, the Finder does not check due or sleeping agents one by one. It reads the
-// oldest due agent of each queue every 5 s, and raises one signal per queue that has no worker.
+// The Finder does not check due or sleeping agents one by one. It reads the oldest due agent of each
+// queue every 5 s, and raises one signal per queue that has no worker.
 //
-// An ordinary save costs one label lookup. The Finder remembers at most 100,000 changed agents,
-// 100,000 agents that need another check, and 10,000 workflows without a worker.
+// An ordinary save costs one label lookup. The Finder remembers at most 100,000 changed agents, and
+// 100,000 agents that need another check.
 //
 // # The webhook
 //

@@ -13,7 +13,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/queue"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
@@ -61,7 +60,7 @@ func (l *testLeader) wantFailing(want int) {
 // A served agent that keeps failing is listed first, and raises one signal later. A successful step
 // ends both.
 func TestFinder_FailingStep(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.apply(&queue.Serve{Prefix: named("chat")})
 	l.save("chat/a", "hawser.wake=0")
 	l.fail("chat", "", 2)
@@ -81,7 +80,7 @@ func TestFinder_FailingStep(t *testing.T) {
 
 // An agent whose vote claims keep failing raises a signal too. A successful vote claim ends it.
 func TestFinder_FailingVotes(t *testing.T) {
-	l := newTestLeader(t, table.Level9)
+	l := newTestLeader(t)
 	l.apply(&queue.Serve{Prefix: named("chat"), Votes: true})
 	l.save("chat/a")
 	l.apply(&twophase.BeginTxn{
@@ -98,7 +97,7 @@ func TestFinder_FailingVotes(t *testing.T) {
 
 // Attempts that save before they fail count too, and keep one signal open.
 func TestFinder_StepFailsAfterSave(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.apply(&queue.Serve{Prefix: named("chat")})
 	l.save("chat/a", "hawser.wake=0")
 	l.attempt("chat", "", true, func() { l.save("chat/a", "hawser.wake=0", "hawser.retries=7") })
@@ -113,7 +112,7 @@ func TestFinder_StepFailsAfterSave(t *testing.T) {
 
 // The failures end without a save if the work is gone, as after a dropped message.
 func TestFinder_FailingWorkIsGone(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.apply(&queue.Serve{Prefix: named("chat")})
 	l.save("chat/a", "hawser.wake=0")
 	l.attempt("chat", "", true, func() { l.save("chat/a", "hawser.wake=1900000000000") })
@@ -127,7 +126,7 @@ func TestFinder_FailingWorkIsGone(t *testing.T) {
 // A run is reported later than a served agent, because workers return runs during a deploy. A job is
 // never reported, because its followers postpone it while it runs.
 func TestFinder_ReturnedRunsAndJobs(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.hold(hawser.ResourceLock, "runs/workflows/v3:shop:order")
 	l.save("runs/a", "run=open", "workflow=v3:shop:order")
 	l.fail("runs", "v3:shop:order", 24)

@@ -24,7 +24,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
@@ -45,7 +44,7 @@ type testLeader struct {
 	events []string
 }
 
-func newTestLeader(tb testing.TB, level uint32) *testLeader {
+func newTestLeader(tb testing.TB) *testLeader {
 	tb.Helper()
 	m, err := fsm.Open("state", fsm.Options{FS: vfs.NewMem()})
 	if err != nil {
@@ -56,7 +55,7 @@ func newTestLeader(tb testing.TB, level uint32) *testLeader {
 	l.finder.Tokens = func() []condition.Token { return l.tokens }
 	l.waits = waits{}
 	l.finder.Waits = l.waits
-	l.apply(&fsm.LeaderStart{Term: 1, Node: "n1", ClusterID: [16]byte{1}, Generation: 1}, &fsm.RaiseLevel{Level: level})
+	l.apply(&fsm.LeaderStart{Term: 1, Node: "n1", ClusterID: [16]byte{1}, Generation: 1}, &fsm.RaiseLevel{Level: fsm.MaxLevel})
 	l.elect()
 	return l
 }
@@ -182,7 +181,7 @@ func (l *testLeader) after(d time.Duration, open uint64, events ...string) {
 // agent asks the same text again after an answer, that counts as a new question, even if the Finder
 // ran no check in between.
 func TestFinder_Questions(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
+	l := newTestLeader(t)
 	l.after(time.Second, 0)
 	l.save("runs/a", "run=waiting", "question=Ship it?")
 	l.save("thread", "hawser.asks=Go on?")
@@ -209,7 +208,7 @@ func TestFinder_Questions(t *testing.T) {
 
 // Claim: each question in an unread inbox raises a signal, until a save consumes it.
 func TestFinder_Messages(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
+	l := newTestLeader(t)
 	l.after(time.Second, 0)
 	l.hold(hawser.ResourceClaim, "robot")
 	l.save("ann")
@@ -238,7 +237,7 @@ func TestFinder_Messages(t *testing.T) {
 // Claim: after an agent is purged and the Finder has run once, no event or record contains the text
 // of a question from or to that agent.
 func TestFinder_PurgeLeavesNoText(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
+	l := newTestLeader(t)
 	l.after(time.Second, 0)
 	l.save("ann") // save once more, so that the version with the question has a different number than the message
 	l.save("ann", "hawser.asks=Tell the secret?")
@@ -262,7 +261,7 @@ func TestFinder_PurgeLeavesNoText(t *testing.T) {
 // Claim: a check stops when its term ends. The next term's jobs and a node's shutdown both wait for
 // it.
 func TestFinder_CheckEndsWithTheTerm(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
+	l := newTestLeader(t)
 	l.save("thread", "hawser.asks=Go on?")
 	ctx, stepDown := context.WithCancel(t.Context())
 	stepDown()
@@ -274,7 +273,7 @@ func TestFinder_CheckEndsWithTheTerm(t *testing.T) {
 // Claim: a workflow run is reported as hanging after ten minutes without a save, unless its steps
 // have timeouts.
 func TestFinder_Hangs(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
+	l := newTestLeader(t)
 	l.after(time.Second, 0)
 	for name, label := range map[string]string{"runs/a": "step=ask", "runs/timed": "timed=true", "no run": "step=ask"} {
 		l.hold(hawser.ResourceClaim, name)
@@ -286,46 +285,13 @@ func TestFinder_Hangs(t *testing.T) {
 	l.after(time.Second, 0)
 }
 
-// Claim: a workflow without a worker raises one signal, however many of its runs are due. Runs that
-// wait for a busy worker, sleeping runs, and runs created by release 0.1.0 raise no signal.
-func TestFinder_MissingWorkers(t *testing.T) {
-	const text = ` worker-missing: no worker knows the workflow "shop/main:order", so its runs wait`
-	l := newTestLeader(t, table.Level3)
-	l.hold(hawser.ResourceLock, "runs/workflows/jobs:known")
-	l.save("runs/queued", "run=open", "workflow=jobs:known")
-	l.save("runs/old", "run=open", "workflow=order")
-	l.save("runs/sleeps", "run=sleeping", "workflow=:later", fmt.Sprint("wake=", l.now.Add(3*time.Hour).Unix(), ".5"))
-	l.save("runs/a", "run=open", "workflow=shop/main:order")
-	l.after(time.Second, 0)
-	l.save("runs/b", "run=open", "workflow=shop/main:order")
-	l.after(alert.Poll-time.Second, 0)
-	l.after(time.Second, 1, "runs/a"+text)
-	l.elect()
-	l.after(time.Second, 1)
-	l.after(alert.Poll, 1)
-
-	l.save("runs/a", "run=cancelled", "workflow=shop/main:order")
-	for range 3 {
-		l.after(alert.Poll, 0)
-	}
-	l.after(alert.Poll, 1, "runs/b"+text)
-	l.hold(hawser.ResourceLock, "runs/workflows/shop%2Fmain:order")
-	l.after(alert.Poll, 0)
-
-	l.after(2*time.Hour, 0)
-	l.after(time.Hour, 0)
-	l.after(alert.Poll, 1, `runs/sleeps worker-missing: no worker knows the workflow "later", so its runs wait`)
-}
-
-// Claim: from feature level 3 on, a quarantined agent and an expiring token each raise a signal,
+// Claim: a quarantined agent and an expiring token each raise a signal,
 // which stays open as long as its cause lasts.
 func TestFinder_QuarantineAndToken(t *testing.T) {
-	l := newTestLeader(t, table.Level2)
+	l := newTestLeader(t)
 	l.save("recovery/crew/a", "action=quarantine")
 	l.save("recovery/crew/b", "action=restart")
 	l.tokens = []condition.Token{{Identity: "ci", Begins: l.now, Ends: l.now.Add(60 * time.Hour)}}
-	l.after(time.Second, 0)
-	l.apply(&fsm.RaiseLevel{Level: table.Level3})
 	l.after(time.Second, 1, "crew/a agent-quarantined: the agent is in quarantine")
 	l.save("recovery/crew/a", "action=quarantine")
 	l.after(50*time.Hour, 2, ` token-ends: an access token ends on 2027-01-17 20:00:00 UTC; "hawser token list" names it`)
@@ -337,7 +303,7 @@ func TestFinder_QuarantineAndToken(t *testing.T) {
 // Claim: ordinary saves do not queue their agents for a check of signals, and the scan over all
 // agents continues from one page of agents to the next.
 func TestFinder_ManyAgents(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
+	l := newTestLeader(t)
 	l.fill(perTick + 10)
 	if len(l.finder.changed) > 0 {
 		t.Errorf("%d agents are noted", len(l.finder.changed))
@@ -363,7 +329,7 @@ func (l *testLeader) fill(agents int) {
 
 // BenchmarkSweep measures one whole scan of 100,000 agents for signals.
 func BenchmarkSweep(b *testing.B) {
-	l := newTestLeader(b, table.Level3)
+	l := newTestLeader(b)
 	l.fill(100_000)
 	for b.Loop() {
 		l.elect()
@@ -398,7 +364,7 @@ func TestWorkflowName(t *testing.T) {
 // Claim: while saves are running, the scan over all agents pauses between batches, and still finds
 // the signals of the agents in the last batch.
 func TestFinder_SweepPauses(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
+	l := newTestLeader(t)
 	l.fill(2 * sweepBatchSize)
 	l.save("zoo", "hawser.asks=Feed?")
 	l.finder.Pacer = &flowcontrol.Pacer{}

@@ -12,7 +12,6 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/queue"
-	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // decline polls the prefix chat once per second, and postpones each granted agent by a second. It returns
@@ -34,9 +33,9 @@ func (l *testLeader) decline(seconds int) (grantedAt []int, failures uint64) {
 	return grantedAt, failures
 }
 
-func newQuarantine(t *testing.T, level uint32) *testLeader {
+func newQuarantine(t *testing.T) *testLeader {
 	t.Helper()
-	l := newTestLeader(t, level)
+	l := newTestLeader(t)
 	l.apply(&queue.Serve{Prefix: named("chat")})
 	l.save("chat/a", "hawser.wake=0")
 	l.save("recovery/chat/a", "action=quarantine")
@@ -46,7 +45,7 @@ func newQuarantine(t *testing.T, level uint32) *testLeader {
 // A quarantined agent with waiting work backs off without counting as failing. Failures after the
 // quarantine count again.
 func TestFinder_QuarantineIsNoFailure(t *testing.T) {
-	l := newQuarantine(t, table.Level9)
+	l := newQuarantine(t)
 	grantedAt, failures := l.decline(243)
 	if want := []int{1, 2, 4, 8, 16, 32, 64, 124, 184}; !slices.Equal(grantedAt, want) {
 		t.Errorf("got grants at the seconds %v, want %v", grantedAt, want)
@@ -64,18 +63,11 @@ func TestFinder_QuarantineIsNoFailure(t *testing.T) {
 
 // A repair restarts the backoff of a quarantined agent, as any save does.
 func TestFinder_RepairInQuarantine(t *testing.T) {
-	l := newQuarantine(t, table.Level9)
+	l := newQuarantine(t)
 	l.now = l.now.Add(time.Hour)
 	l.save("chat/a", "hawser.wake=0")
 	grantedAt, _ := l.decline(10)
 	if want := []int{1, 2, 4, 8}; !slices.Equal(grantedAt, want) {
 		t.Errorf("got grants at the seconds %v, want %v", grantedAt, want)
-	}
-}
-
-// Below level 9, each postponement counts, as it does on the older nodes of the cluster.
-func TestFinder_QuarantineAtLevel8(t *testing.T) {
-	if _, failures := newQuarantine(t, table.Level8).decline(10); failures != 9 {
-		t.Errorf("got %d failures, want 9", failures)
 	}
 }

@@ -11,14 +11,13 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/queue"
-	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // A workflow without a worker has one signal, whether a single run or a recurring series of runs is
 // due. The signal survives an election, and ends when a worker takes the workflow's lock.
 func TestFinder_WorkflowWithoutWorker(t *testing.T) {
 	const text = ` worker-missing: no worker knows the workflow "shop:order", so its runs wait`
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.hold(hawser.ResourceLock, "runs/workflows/v3:jobs:known")
 	l.save("runs/queued", "run=open", "workflow=v3:jobs:known")
 	l.save("runs/old", "run=open", "workflow=order")
@@ -44,7 +43,7 @@ func TestFinder_WorkflowWithoutWorker(t *testing.T) {
 // A queue's prefix raises the signal for a missing worker only while none of the agents under the
 // prefix is claimed.
 func TestFinder_PrefixWithoutWorker(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.save("chat/a", "hawser.queue=chat", "hawser.wake=0")
 	l.save("chat/b", "hawser.queue=chat", "hawser.wake=0")
 	l.after(time.Second, 0)
@@ -57,7 +56,7 @@ func TestFinder_PrefixWithoutWorker(t *testing.T) {
 // Each topic of a job queue has its own workers, so a claim in one topic does not hide that another
 // topic has no worker. The topics of any other prefix share their workers.
 func TestFinder_TopicWithoutWorker(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.apply(&queue.Serve{Prefix: named("jobs"), WakeLabel: "due"})
 	for _, prefix := range []string{"graphs", "jobs"} {
 		l.save(prefix+"/a", "hawser.queue="+prefix, "hawser.topic=v1", "hawser.wake=0")
@@ -72,7 +71,7 @@ func TestFinder_TopicWithoutWorker(t *testing.T) {
 // The Finder schedules no check for an agent that is in a queue, and does not scan all agents again
 // while the state is unchanged.
 func TestFinder_IgnoresSleepingAgents(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.save("runs/sleeps", "run=sleeping", "workflow=v3:a:b", fmt.Sprint("wake=", l.now.Add(90*time.Minute).Unix()))
 	l.hold(hawser.ResourceLock, "runs/workflows/v3:a:b")
 	l.save("runs/queued", "run=open", "workflow=v3:a:b")

@@ -22,10 +22,7 @@ type Waits interface {
 
 // changedWaits returns at most [perTick] agents whose owners have begun or ended a long wait for an
 // external service.
-func (s *term) changedWaits(level uint32) (ids []hawser.AgentID) {
-	if level < alert.ServiceWait.Level() {
-		return nil
-	}
+func (s *term) changedWaits() (ids []hawser.AgentID) {
 	if s.stalled == nil {
 		s.stalled = map[hawser.AgentID]bool{}
 	}

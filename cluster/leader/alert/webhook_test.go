@@ -27,7 +27,6 @@ import (
 	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/alert"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/async"
 )
 
@@ -55,7 +54,7 @@ func machineWithSignal(t *testing.T) (*fsm.Machine, func(fsm.Command) error) {
 	}
 	for _, c := range []fsm.Command{
 		&fsm.LeaderStart{Term: 1, Node: "n1", ClusterID: [16]byte{1}, Generation: 1},
-		&fsm.RaiseLevel{Level: table.Level3},
+		&fsm.RaiseLevel{Level: fsm.MaxLevel},
 		&alert.Set{Begin: []alert.Signal{{Agent: alert.Cluster, Kind: alert.Token}}},
 	} {
 		if err := apply(c); err != nil {

@@ -220,11 +220,7 @@ func countWorkers(queues *[]hawser.Queue, calls []*call) {
 		listed[queue.ID{Namespace: q.Namespace, Prefix: q.Prefix, Topic: q.Topic}] = true
 	}
 	for _, c := range calls {
-		format := queue.RunFormat4
-		isCurrent := func(t queue.Topic) bool { return strings.HasPrefix(t.Name, format) }
-		if !slices.ContainsFunc(c.Claim.Topics, isCurrent) {
-			format = queue.RunFormat3 // a worker of 0.3.0
-		}
+		isCurrent := func(t queue.Topic) bool { return strings.HasPrefix(t.Name, queue.RunFormat4) }
 		isDurable := c.Claim.Prefix.Name == queue.Runs && slices.ContainsFunc(c.Claim.Topics, isCurrent)
 		for _, topic := range c.Claim.Topics {
 			if id := c.queueOf(topic); !isDurable || isCurrent(topic) || listed[id] {

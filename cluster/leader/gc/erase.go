@@ -106,27 +106,22 @@ func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, 
 	if !staged {
 		return false, errors.New("the upload of the replacement failed")
 	}
-	err = j.proposePaced(ctx, j.withAgent(c, e.Agent))[0].Err
+	err = j.proposePaced(ctx, withAgent(c, e.Agent))[0].Err
 	if errors.Is(err, hawser.ErrRefused) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// withAgent converts a Replace or Erase command c to the variant that also names the agent id. It
-// returns c unchanged if the cluster's feature level does not support that variant.
-func (j *Janitor) withAgent(c fsm.Command, id hawser.AgentID) fsm.Command {
-	named, level := c, uint32(0)
+// withAgent converts a Replace or Erase command c to the variant that also names the agent id.
+func withAgent(c fsm.Command, id hawser.AgentID) fsm.Command {
 	switch c := c.(type) {
 	case *history.Replace:
-		named = &history.ReplaceFor{Agent: id, Replace: *c}
+		return &history.ReplaceFor{Agent: id, Replace: *c}
 	case *history.Erase:
-		named = &history.EraseFor{Agent: id, Erase: *c}
+		return &history.EraseFor{Agent: id, Erase: *c}
 	}
-	if err := j.view(func(v view) error { level = v.Info().Level; return nil }); err != nil || level < fsm.LevelOf(named) {
-		return c
-	}
-	return named
+	return c
 }
 
 // erasure builds the command that frees the bytes of consecutive removed versions, by replacing

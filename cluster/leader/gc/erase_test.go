@@ -29,7 +29,7 @@ func TestJanitor_Erases(t *testing.T) {
 				t.Errorf("left %v", m.erasures)
 			}
 		})
-		erases, parts, replaces := of[*history.Erase](m), of[*history.Part](m), of[*history.Replace](m)
+		erases, parts, replaces := of[*history.EraseFor](m), of[*history.Part](m), of[*history.ReplaceFor](m)
 		if len(erases) != 2 || len(replaces) != 1 || len(parts) != 2 || parts[0].Upload != erases[1].Content.Upload || parts[0].Upload == [16]byte{} {
 			t.Errorf("%d erases, %d replaces, parts %v", len(erases), len(replaces), parts)
 		}

@@ -131,9 +131,9 @@ func (m *fakeMachine) submit(ctx context.Context, c fsm.Command) (fsm.Result, er
 		return res, res.Err
 	case *history.Expire:
 		delete(m.idle, c.Agent)
-	case *history.Erase:
+	case *history.EraseFor:
 		m.erasures = slices.DeleteFunc(m.erasures, func(e history.Erasure) bool { return e.Segment == c.Segment })
-	case *history.Replace:
+	case *history.ReplaceFor:
 		m.erasures = slices.DeleteFunc(m.erasures, func(e history.Erasure) bool { return e.Segment == c.Segment })
 		maps.DeleteFunc(m.dead, func(_ hawser.AgentID, r history.Rewrite) bool { return r.Segment == c.Segment && r.Stamp == c.Stamp })
 	case *history.ExpireUploads:

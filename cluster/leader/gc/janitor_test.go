@@ -219,10 +219,10 @@ func TestJanitor_Rewrites(t *testing.T) {
 	m.dead[agentID("a2")] = few
 	m.due[agentID("a0")] = []history.NumberRange{{From: 1, To: 8}}
 	j := m.janitor()
-	if j.scan() != unfinished || j.rewrite(t.Context()) != finished || len(of[*history.Replace](m)) != 0 {
+	if j.scan() != unfinished || j.rewrite(t.Context()) != finished || len(of[*history.ReplaceFor](m)) != 0 {
 		t.Fatal("rewritten before it was pruned")
 	}
-	if j.prune(t.Context()) != unfinished || j.rewrite(t.Context()) != finished || len(of[*history.Replace](m)) != 1 {
+	if j.prune(t.Context()) != unfinished || j.rewrite(t.Context()) != finished || len(of[*history.ReplaceFor](m)) != 1 {
 		t.Fatal("not rewritten after it was pruned")
 	}
 	for j.walk(t.Context()) != notDue {
@@ -235,7 +235,7 @@ func TestJanitor_Rewrites(t *testing.T) {
 	for _, p := range of[*history.Part](m) {
 		parts[p.Index] = p.Data
 	}
-	for _, c := range of[*history.Replace](m) {
+	for _, c := range of[*history.ReplaceFor](m) {
 		for index := range c.Content.Parts {
 			c.Content.Data = append(c.Content.Data, parts[index]...)
 		}

@@ -173,7 +173,7 @@ func (j *Janitor) replace(ctx context.Context, batch *rewriteBatch, r history.Re
 		return false
 	}
 	c := &history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}
-	batch.add(r.Agent, j.withAgent(c, r.Agent), size, r.Dead+r.Own-size)
+	batch.add(r.Agent, withAgent(c, r.Agent), size, r.Dead+r.Own-size)
 	if batch.isFull() {
 		return j.flush(ctx, batch)
 	}

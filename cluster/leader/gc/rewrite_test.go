@@ -93,6 +93,7 @@ func (m *machine) must(c fsm.Command) fsm.Result {
 // space holds only the initial keyframe. The remaining version's content does not change.
 func TestJanitor_Shrunken(t *testing.T) {
 	m, id := newMachine(t), agentID("a")
+	m.must(&fsm.RaiseLevel{Level: fsm.MaxLevel})
 	large := make([]byte, 100<<10)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
 	small := large[5000:6000]

@@ -52,7 +52,7 @@ func (cat *catalog) scan(ctx context.Context, c *client.Client, maxCalls int) er
 
 // preview returns a catalog with the server's most recently updated threads, and with the newest threads
 // that have the query's status. The index of tags has them in that order. The catalog is empty if the
-// index cannot be read, as below feature level 5.
+// index cannot be read.
 func preview(ctx context.Context, r *Reader, q Query) *catalog {
 	cat := newCatalog()
 	if !r.mayRead(layout.Threads) {

@@ -69,12 +69,12 @@ type InferredFences struct {
 	// Unfenced lists those that accept writes without a claim after the restore, including deleted
 	// agents.
 	Unfenced []hawser.AgentID
-	// Fenced counts those that the restore fences, because the cluster is below feature level 8, or
-	// because an archive of a prefix has no floor. [Unfence] repairs them.
+	// Fenced counts those that the restore fences, because an archive of a prefix has no floor.
+	// [Unfence] repairs them.
 	Fenced int
 }
 
-// inferFences returns the result of restoring a into a cluster at feature level 8 or higher.
+// inferFences returns the result of restoring a.
 func inferFences(ctx context.Context, a *snapshot.Archive) (InferredFences, error) {
 	var inferred InferredFences
 	lacksFloor := a.Header().Prefix != ""

@@ -68,7 +68,7 @@ func (f *Folder) attach(ctx context.Context) error {
 	case cmd.ProcessState == nil:
 		return Invalidf("cannot start the program that %s needs: %v", f.url, err)
 	case json.Unmarshal(output, &result) != nil:
-		return Invalidf("%s cannot open %s, which needs hawser 0.3.0 or later (%v: %.200q)", f.program, f.url, cmd.ProcessState, stderr.String())
+		return Invalidf("%s cannot open %s; upgrade that program (%v: %.200q)", f.program, f.url, cmd.ProcessState, stderr.String())
 	case result.Code != "":
 		return result.Err()
 	}

@@ -37,7 +37,7 @@ func (p *Plan) planCommits(ctx context.Context, s *Step, level uint32) error {
 	}
 	var obstacle, remedy string
 	switch {
-	case level > table.Level1 && level < table.Level11: // a new cluster starts at level 1
+	case level < table.Level11:
 		obstacle, remedy = "the cluster cannot restore them until all nodes are upgraded", "finish the upgrade"
 	case step.ArchivedSize(commits) > step.MaxRestoredBytes:
 		obstacle, remedy = "a partial restore cannot carry that many", "restore another backup, restore everything into a new cluster"

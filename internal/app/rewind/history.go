@@ -94,7 +94,7 @@ func (a *agentCheck) visit(v hawser.Version) uint64 {
 	return max(v.Number, 2) - 2 // the agent was deleted and created again
 }
 
-// isUnreadable reports whether the data does not exist, or the caller's role or an old node withholds it.
+// isUnreadable reports whether the data does not exist, or the caller's role withholds it.
 func isUnreadable(err error) bool {
 	codes := []hawser.Code{hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodePermissionDenied, hawser.CodeUnimplemented}
 	return slices.Contains(codes, hawser.CodeOf(err))

@@ -106,7 +106,7 @@ func HeadAfterUndelete(ctx context.Context, a *client.Agent) (_ hawser.Version, 
 			return v, false, nil
 		}
 	}
-	last, err := a.RestoreDeleted(ctx) // an older node cannot list deleted versions
+	last, err := a.RestoreDeleted(ctx) // reports why the list failed
 	return last.Version, false, err
 }
 
@@ -276,7 +276,7 @@ func deletionStart(ctx context.Context, c *client.Client, t layout.Thread, root 
 		return root.DeletedAt, nil
 	}
 	last, err := c.Agent(t.Root()).RestoreDeleted(ctx)
-	if errors.Is(err, hawser.ErrNotFound) { // a node before 0.5.0 cannot read the trash, so include all parts
+	if errors.Is(err, hawser.ErrNotFound) { // the record has left the trash, so include all parts
 		return time.Time{}, nil
 	}
 	var record struct {
@@ -310,7 +310,7 @@ func (u *Undeletion) undeleteCheckpoints(ctx context.Context, c *client.Client, 
 		v, err := u.undeleteOne(ctx, c.Agent(d.ID.Name))
 		switch {
 		case err != nil || d.Recreated || u.isPlan:
-		case v.ContentType != ContentType: // a node before 0.5.0 shows only now that the agent is not a subgraph
+		case v.ContentType != ContentType: // a damaged state shows only now that the agent is not a subgraph
 			err = deleteAgain(ctx, c, v)
 		case self.Recreated:
 			_, err = Empty(ctx, c, v)

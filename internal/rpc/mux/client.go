@@ -41,8 +41,8 @@ type Client struct {
 	open *stream
 	// refused is when the node last rejected a stream or announced its shutdown.
 	refused time.Time
-	// unknown records, by method, when the node last refused to multiplex that method. Nodes of
-	// earlier releases multiplex fewer methods.
+	// unknown records, by method, when the node last refused to multiplex that method. A node of the
+	// previous release may multiplex fewer methods.
 	unknown map[string]time.Time
 }
 

@@ -10,9 +10,9 @@
 // same error.
 //
 // A [Client] is the client side of a connection and must be its innermost interceptor. It opens a
-// stream when calls arrive and closes it after an idle period. Large calls bypass the stream. All
-// calls bypass it while the node rejects streams, as nodes of earlier releases do. The [Server] is
-// the node side, where each call begins in session.dispatch.
+// stream when calls arrive and closes it after an idle period. Large calls bypass the stream. All calls
+// bypass it while the node rejects streams. The [Server] is the node side, where each call begins in
+// session.dispatch.
 //
 // A client in the node's own process needs no stream at all; see [Server.Local].
 package mux

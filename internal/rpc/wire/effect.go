@@ -18,7 +18,7 @@ func EffectToProto(e hawser.Effect) *hawserv1.Effect {
 		Version: e.Version, Reason: e.Reason, Resolved: e.Resolved, Result: e.Result, ResultSize: uint64(e.ResultSize), Revision: uint64(e.Revision),
 		Inherited: e.Inherited, ResultGone: e.ResultGone,
 	}
-	if e.ResultGone { // send a non-zero size for a dropped result, so that older clients treat it as omitted rather than empty
+	if e.ResultGone { // send a non-zero size for a dropped result, so that no caller takes it for an empty one
 		m.ResultSize = uint64(len(hawser.EffectResultNotKept))
 	}
 	if e.Input != (hawser.Hash{}) {
@@ -49,7 +49,7 @@ func EffectFromProto(m *hawserv1.Effect) hawser.Effect {
 		BegunAt: timeFromProto(m.GetBegunAt()), Version: m.GetVersion(), Reason: m.GetReason(), Resolved: m.GetResolved(), Result: m.GetResult(),
 		ResultSize: int64(m.GetResultSize()), Revision: hawser.Revision(m.GetRevision()), Inherited: m.GetInherited(),
 	}
-	isGone := m.GetResultGone() || string(e.Result) == hawser.EffectResultNotKept // older nodes return this placeholder instead of setting ResultGone
+	isGone := m.GetResultGone() || string(e.Result) == hawser.EffectResultNotKept // releases before 0.2.0 stored this placeholder
 	if isGone && !m.GetResultInPieces() {
 		e.Result, e.ResultSize, e.ResultGone = nil, 0, true
 	}

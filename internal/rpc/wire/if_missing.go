@@ -8,8 +8,7 @@ import "context"
 type ifMissingKey struct{}
 
 // WithIfMissing returns a context whose saves require that the named agents have no version. The HTTP
-// gateway passes the condition to package client this way. It is not a public option, because a Go
-// program may reach an older node, which would ignore it.
+// gateway passes the condition to package client this way.
 func WithIfMissing(ctx context.Context, names []string) context.Context {
 	if len(names) == 0 {
 		return ctx

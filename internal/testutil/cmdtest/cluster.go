@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/app/backupclient"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
@@ -171,6 +171,6 @@ func (c *Cluster) FeatureLevel(t *testing.T) uint32 {
 func (c *Cluster) AwaitLevel(t *testing.T) {
 	t.Helper()
 	Await(t, "the new cluster has the newest feature level", func() bool {
-		return Decode[Status](t, c.Hawser(t, "", "cluster", "status", "-o", "json").Stdout).FeatureLevel >= backupclient.ClockLevel
+		return Decode[Status](t, c.Hawser(t, "", "cluster", "status", "-o", "json").Stdout).FeatureLevel >= fsm.MaxLevel
 	})
 }

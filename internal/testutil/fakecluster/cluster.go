@@ -37,6 +37,8 @@ type Cluster struct {
 	// MultiplexRestores allows small restores to be multiplexed even while a fault is set. By default
 	// the client must fall back to a direct call, so that the fault sees each restore once.
 	MultiplexRestores bool
+	// FeatureLevel is the level that the nodes report as their own. It may be changed between calls.
+	FeatureLevel uint32
 
 	real *grpc.ClientConn
 

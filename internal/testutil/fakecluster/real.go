@@ -21,7 +21,6 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -39,8 +38,8 @@ func startReal(t testing.TB) (*grpc.ClientConn, wire.ClusterID) {
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	var status *hawserv1.StatusResponse
-	running.Eventually("the node is ready, at the newest feature level", func() (err error) {
-		if status, err = hawserv1.NewClusterClient(conn).Status(t.Context(), &hawserv1.StatusRequest{}); err == nil && (!status.GetReady() || status.GetFeatureLevel() < fsm.MaxLevel) {
+	running.Eventually("the node is ready", func() (err error) {
+		if status, err = hawserv1.NewClusterClient(conn).Status(t.Context(), &hawserv1.StatusRequest{}); err == nil && !status.GetReady() {
 			err = fmt.Errorf("its status is %v", status)
 		}
 		return err
@@ -158,7 +157,7 @@ func (c *Cluster) membersLocked() (members []*hawserv1.Member) {
 		name, _, _ := strings.Cut(nodeID(i), "-")
 		m := &hawserv1.Member{
 			Id: nodeID(i), Name: name, Role: hawserv1.Role_ROLE_VOTER, Leader: c.leader == i,
-			Liveness: hawserv1.Liveness_LIVENESS_ALIVE, ClientAddress: n.advertised,
+			Liveness: hawserv1.Liveness_LIVENESS_ALIVE, ClientAddress: n.advertised, FeatureLevel: c.FeatureLevel,
 		}
 		if n.listener == nil {
 			m.Liveness = hawserv1.Liveness_LIVENESS_DEAD

@@ -45,7 +45,7 @@ func TestNamespaceList_ExplainsMissingSizes(t *testing.T) {
 		for range explainSizes(&cmdutil.Env{Stderr: &stderr}, cmdtest.Seq(nil, sizes...)) {
 			listed++
 		}
-		if listed != len(sizes) || strings.Count(stderr.String(), "older release") != notes {
+		if listed != len(sizes) || strings.Count(stderr.String(), "sizes are missing") != notes {
 			t.Errorf("%d of %d namespaces, %q", listed, len(sizes), &stderr)
 		}
 	}

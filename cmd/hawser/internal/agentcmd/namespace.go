@@ -40,7 +40,7 @@ func explainSizes(env *cmdutil.Env, sizes iter.Seq2[client.NamespaceSize, error]
 		for s, err := range sizes {
 			if err == nil && s.CountedAt.IsZero() && !notified {
 				notified = true
-				cmdutil.Notef(env.Stderr, "hawser: sizes are missing: you lack read access to a whole namespace, or a node runs an older release\n")
+				cmdutil.Notef(env.Stderr, "hawser: sizes are missing: you lack read access to a whole namespace\n")
 			}
 			if !yield(s, err) {
 				return

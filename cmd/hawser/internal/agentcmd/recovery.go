@@ -85,8 +85,6 @@ Its messages wait, and you can still claim the agent to repair it.
 The quarantine does not stop these programs:
    the current owner   It continues until its claim ends. Stop its process,
                        or end the claim with "hawser agent unclaim".
-   older clients       Old Python and TypeScript packages ignore a
-                       quarantine. Upgrade them, or stop their processes.
    a direct call       A program that calls a durable workflow or a graph
                        without a worker executes it. Stop that program.
 
@@ -102,7 +100,7 @@ Example:
 // UnquarantineCommand returns the "hawser agent unquarantine" command.
 func UnquarantineCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "unquarantine", Aliases: []string{"release"}, Usage: "end the quarantine of an agent", ArgsUsage: "AGENT",
+		Name: "unquarantine", Usage: "end the quarantine of an agent", ArgsUsage: "AGENT",
 		Description: "The agent runs again as soon as a program starts it. Workers notice within a minute.\n\nExample:\n   hawser agent unquarantine researcher-7 --reason \"build 43 is fixed\"",
 		Flags:       []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` to record as the reason; required"}},
 		Action:      manualDecision(env, agent.Unquarantine, "may be run again", nil),
@@ -165,5 +163,5 @@ func quarantineGaps(c *cli.Context, name, owner string) (notes []string) {
 	case strings.HasPrefix(name, layout.Checkpoints+"/"):
 		notes = append(notes, "a program that calls the graph directly still executes this thread; stop that program")
 	}
-	return append(notes, "Python and TypeScript packages before 0.8.0 ignore a quarantine; upgrade them, or stop their processes")
+	return notes
 }

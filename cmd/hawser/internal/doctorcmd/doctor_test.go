@@ -74,7 +74,6 @@ func TestReport_IncompleteChecks(t *testing.T) {
 		"unreadable backups": {func(e *report) { e.checkBackups(t.Context(), filepath.Join(t.TempDir(), "x"), nil, time.Now()) }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
 		"a check for hints":  {func(e *report) { e.skip(severityHint, "agent anomalies") }, []string{"checks-incomplete"}, cmdutil.ExitOK},
 		"both kinds":         {func(e *report) { e.skip(severityWarning, "tokens"); e.skip(severityHint, "agent anomalies") }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
-		"a node of 0.0.1":    {func(e *report) { e.replies[1].status.Self.FeatureLevel = 1; e.checkNodes() }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
 		"hidden members":     {func(e *report) { e.replies[0].status.Members = nil; e.checkNodes() }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
 	} {
 		e := &report{replies: []reply{healthyReply("n1"), healthyReply("n2"), healthyReply("n3")}}
@@ -203,8 +202,7 @@ func TestReport_Findings(t *testing.T) {
 		"an expired certificate": {func(r []reply) {
 			r[2] = reply{address: "n3:7420", err: errors.New(`connection error: desc = "tls: x509: certificate has expired or is not yet valid"`)}
 		}, []string{"certificate-ends n3"}, cmdutil.ExitFailure},
-		"the clock of a released leader": {clocks("-1h0m0.002s", "-1h0m0s"), []string{"clocks-apart n1"}, cmdutil.ExitFailure},
-		"two wrong clocks":               {clocks("-1h0m0s", "1h0m0s"), []string{"clocks-apart n2", "clocks-apart n3"}, cmdutil.ExitFailure},
+		"two wrong clocks": {clocks("-1h0m0s", "1h0m0s"), []string{"clocks-apart n2", "clocks-apart n3"}, cmdutil.ExitFailure},
 		"one machine": {func(r []reply) {
 			r[0].status.Members[1].PeerAddress = "n1:7431"
 		}, []string{"voters-together"}, cmdutil.ExitOK},

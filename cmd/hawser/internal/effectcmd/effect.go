@@ -142,8 +142,7 @@ that is no longer stored.
 
 A resolution concerns one attempt, by default the attempt that is current when the command
 starts. Pass --attempt if the agent may have begun another attempt since you checked. The
-command then fails instead of resolving that attempt. Below feature level 10, the flag is
-ignored.
+command then fails instead of resolving that attempt.
 
 Examples:
    hawser effect resolve researcher-7 charge-4711 --done -f receipt.json \

@@ -259,10 +259,8 @@ func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snaps
 		lines = []string{"would restore " + restored}
 	case view.Compared:
 		lines = []string{"restored " + restored, "checked: the cluster's data equals " + cmdutil.Escape(view.File)}
-	case view.Repeated:
-		lines = []string{"already restored " + restored, "no data was changed: an earlier command has restored this backup, and the cluster keeps its later changes"}
 	default:
-		lines = []string{"restored " + restored, "not checked: nodes before 0.4.0 serve clients before the data can be compared"}
+		lines = []string{"already restored " + restored, "no data was changed: an earlier command has restored this backup, and the cluster keeps its later changes"}
 	}
 	lines = append(lines, "not included: "+cmdutil.Escape(strings.Join(view.Omitted, ", ")))
 	if view.Retention != nil {

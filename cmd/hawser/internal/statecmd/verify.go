@@ -23,8 +23,7 @@ Examples:
    hawser state verify crew/`,
 		Action: func(c *cli.Context) error {
 			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
-				// Verification has no timeout, because nodes of earlier releases send no progress
-				// messages while they verify an agent.
+				// Verification has no timeout, because its duration grows with the history.
 				return verify(env, c, conn, c.Args().First())
 			})
 		},

@@ -55,10 +55,10 @@ func rollbacksOf(t hawser.TxnInfo) (revisions []uint64) {
 }
 
 func undoneStatus(t hawser.TxnInfo) string {
-	switch _, kept := cmdutil.SidesOf(t); {
+	switch {
 	case t.UndoAcknowledged:
 		return "partly, acknowledged"
-	case t.PartlyUndone || len(kept) > 0: // older nodes do not set the field
+	case t.PartlyUndone:
 		return "partly"
 	case t.Permitted:
 		return "wholly, permitted"

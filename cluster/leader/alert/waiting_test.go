@@ -11,10 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/effect"
-	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // waits implements [Waits].
@@ -51,7 +49,7 @@ const (
 // Claim: if a claim ends while an effect is unfinished, a signal stays open until the effect is
 // resolved. An effect whose policy needs no human decision raises no signal.
 func TestFinder_UnknownEffects(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.after(time.Second, 0)
 	end := l.own("buyer")
 	l.begin("buyer", "read", hawser.OnUnknownRetry)
@@ -80,7 +78,7 @@ func TestFinder_UnknownEffects(t *testing.T) {
 // Claim: the signal for a long wait for a service stays open while a new leader has no health
 // reports yet. The signal ends when the owner makes progress or its claim ends.
 func TestFinder_ServiceWaits(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	endA, _ := l.own("a"), l.own("b")
 	l.after(time.Second, 0)
 	l.waits[named("a")], l.waits[named("b")] = health.WaitLong, health.WaitLong
@@ -95,34 +93,10 @@ func TestFinder_ServiceWaits(t *testing.T) {
 	l.after(time.Second, 0)
 }
 
-// Claim: the Finder raises no signals of feature level 4 while the cluster still supports nodes of
-// release 0.2.0. It raises them as soon as the level rises.
-func TestFinder_Level4(t *testing.T) {
-	l := newTestLeader(t, table.Level3)
-	end := l.own("buyer")
-	l.begin("buyer", "pay", hawser.OnUnknownAsk)
-	end()
-	l.own("support")
-	l.waits[named("support")] = health.WaitLong
-	l.after(time.Second, 0)
-	l.apply(&fsm.RaiseLevel{Level: table.Level4})
-	l.after(time.Second, 2, "buyer"+unknownPayment, "support"+noCredit)
-
-	keys := []alert.Key{{Agent: named("a"), Kind: alert.ServiceWait}}
-	for _, set := range []*alert.Set{{Begin: []alert.Signal{{Key: keys[0]}}}, {End: keys}, {Sent: keys}} {
-		if fsm.CheckLevel(set, table.Level3) == nil {
-			t.Errorf("%+v is accepted at level 3", set)
-		}
-	}
-	if encoded := table.Encode(nil, &alert.Counts{}); len(encoded) != 1+2+2*int(alert.Token) {
-		t.Errorf("the counts differ from those of 0.2.0: %x", encoded)
-	}
-}
-
 // Claim: the list of agents that wait for a person includes a quarantined agent, even if that agent
 // has never been saved.
 func TestWaiting_QuarantineWithoutAgent(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.save("recovery/crew/a", "action=quarantine")
 	l.save("crew/b", "hawser.asks=Go on?")
 	l.view(func(v *fsm.View) error {
@@ -140,7 +114,7 @@ func TestWaiting_QuarantineWithoutAgent(t *testing.T) {
 
 // Claim: the signal of a thread whose takeover was declined contains the reason.
 func TestFinder_Declined(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.after(time.Second, 0)
 	l.save("chat/a", "hawser.crashed=1", "hawser.declined=the context is not stored")
 	l.after(time.Second, 1, "chat/a agent-crashed: its run is not resumed: the context is not stored")
@@ -149,7 +123,7 @@ func TestFinder_Declined(t *testing.T) {
 // Claim: an agent that keeps crashing raises a signal until its next save. A single crash raises no
 // signal, although no worker serves its queue.
 func TestFinder_Crashes(t *testing.T) {
-	l := newTestLeader(t, table.Level4)
+	l := newTestLeader(t)
 	l.after(time.Second, 0)
 	l.save("chat/once", "hawser.queue=chat", "hawser.lease=00000000000000000000000000000000")
 	l.save("chat/often", "hawser.crashed=4")
