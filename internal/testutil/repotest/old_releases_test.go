@@ -14,7 +14,7 @@ import (
 )
 
 // releasePages are the documents that may name old releases.
-var releasePages = []string{"CHANGELOG.md", "docs/upgrade.md", "docs/reference/older-releases.md"}
+var releasePages = []string{"CHANGELOG.md", "docs/upgrade.md", "docs/reference/old-data.md"}
 
 // versionLists are the documents that list the versions of dependencies or of measured programs.
 var versionLists = []string{"docs/decisions/0002-dependencies.md", "tools/bench/results/peers.md"}

@@ -118,7 +118,7 @@ def test_a_copied_thread_keeps_its_history_and_its_question(hawser, tmp_path):
 def test_the_upgrade_copies_old_items_and_keeps_newer_ones(hawser, tmp_path):
     [program] = [
         textwrap.dedent(block)
-        for block in blocks("reference/older-releases.md", "python")
+        for block in blocks("reference/old-data.md", "python")
         if "HawserStore" in block
     ]
     with Deployment(tmp_path, hawser) as deployment:
