@@ -3,9 +3,9 @@
 
 """Builds the programs and images of the Kubernetes test.
 
-Usage: ``python build.py DIRECTORY [--previous]``.
+Usage: ``python build.py DIRECTORY [--previous] [--old]``.
 
-With --previous it also builds the previous release, which needs the git history.
+The options also build the previous release and an older one, which needs the git history.
 """
 
 from __future__ import annotations
@@ -24,6 +24,8 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 REGISTRY = "registry.example"
 VERSION = "test"
 PREVIOUS_VERSION = "previous"
+# A release that is too old for a rolling upgrade.
+OLD_VERSION, OLD_COMMIT = "old", "4852edbd"
 UNUSED_MODULES = {
     "__pycache__",
     "dist-packages",
@@ -83,11 +85,10 @@ def write_agent(archive: Path) -> None:
     write_image(archive, f"{REGISTRY}/crew:1", files, ["python", "-u", "/app/saver.py"], env)
 
 
-def build_previous(out: Path) -> None:
-    """Unpack the previous release into out/previous, and build its program and image."""
-    source = out / "previous"
+def build_release(out: Path, name: str, commit: str) -> None:
+    """Unpack a release into out/name, and build its program and its image with the tag `name`."""
+    source = out / name
     source.mkdir()
-    commit = (CHECKOUT / ".ci/previous-release").read_text().strip()
     archive = subprocess.run(
         ["git", "archive", commit], cwd=CHECKOUT, stdout=subprocess.PIPE, check=False
     )
@@ -98,7 +99,7 @@ def build_previous(out: Path) -> None:
         )
     subprocess.run(["tar", "-xC", source], input=archive.stdout, check=True)
     program = go_build(source / "bin/hawser", source, "./cmd/hawser")
-    write_program(out / "previous.tar", f"{REGISTRY}/hawser:{PREVIOUS_VERSION}", program)
+    write_program(out / f"{name}.tar", f"{REGISTRY}/hawser:{name}", program)
 
 
 def main(out: Path, *options: str) -> None:
@@ -116,7 +117,10 @@ def main(out: Path, *options: str) -> None:
         )
     write_agent(out / "crew.tar")
     if "--previous" in options:
-        build_previous(out)
+        previous = (CHECKOUT / ".ci/previous-release").read_text().strip()
+        build_release(out, PREVIOUS_VERSION, previous)
+    if "--old" in options:
+        build_release(out, OLD_VERSION, OLD_COMMIT)
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ import re
 import ssl
 
 import pytest
-from build import PREVIOUS_VERSION, REGISTRY
+from build import OLD_VERSION, PREVIOUS_VERSION, REGISTRY
 from harness import NAMESPACE, RESTRICTED, Release, Shell, eventually, manual
 from langgraph_images import EXAMPLE
 from servers import Servers, Users
@@ -19,15 +19,34 @@ from servers import Servers, Users
 POD_NAMES = [f"hawser-{i}.hawser-nodes.{NAMESPACE}.svc" for i in range(3)]
 
 
+def install_release(site, built, version):
+    site.reset()
+    site.shell.type(manual("Install")[0], PATH=f"{built}/{version}/bin:{site.shell.env['PATH']}")
+    site.restrict()
+    values = f"image.repository={REGISTRY}/hawser,image.tag={version},tls.secretName=hawser-tls"
+    site.shell.type(f"helm install hawser {built}/{version}/deploy/hawser --set {values} --wait\n")
+
+
+def test_upgrade_old(shared_site, built):
+    site, shell = shared_site, shared_site.shell
+    install_release(site, built, OLD_VERSION)
+    shell.run("echo kept | kubectl exec -i hawser-0 -- hawser state save crew/old")
+    before = site.release.ask("cluster status")
+    # A rolling upgrade stops at its first pod, and the old nodes keep serving.
+    (rolling,) = manual("Upgrade")
+    shell.refused(rolling.replace("15m", "1m --set settings.HAWSER_HOLD_UPGRADE=manual"))
+    assert site.release.ask("cluster status")["feature_level"] == before["feature_level"]
+    shell.type(*manual("Upgrade an old cluster"))
+    site.release.await_health(3)
+    after = site.release.ask("cluster status")
+    assert after["cluster_id"] == before["cluster_id"]
+    assert after["feature_level"] > before["feature_level"]
+    assert shell.run("kubectl exec hawser-2 -- hawser state restore crew/old").strip() == "kept"
+
+
 def test_upgrade(shared_site, watched, built):
     site, shell = shared_site, shared_site.shell
-    site.reset()
-    shell.type(manual("Install")[0], PATH=f"{built}/previous/bin:{shell.env['PATH']}")
-    site.restrict()
-    values = (
-        f"image.repository={REGISTRY}/hawser,image.tag={PREVIOUS_VERSION},tls.secretName=hawser-tls"
-    )
-    shell.type(f"helm install hawser {built}/previous/deploy/hawser --set {values} --wait\n")
+    install_release(site, built, PREVIOUS_VERSION)
     shell.type(*manual("Connect an agent"))
     before = site.release.ask("cluster status")
     with watched():

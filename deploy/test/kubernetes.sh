@@ -48,7 +48,8 @@ trap 'rm -rf "$temporary"' EXIT
 export TEST_BUILT=$temporary/built PYTHONDONTWRITEBYTECODE=1
 say "building the images"
 options=()
-if selected upgrade; then options=(--previous); fi
+if selected upgrade; then options+=(--previous); fi
+if selected upgrade_old; then options+=(--old); fi
 "$python" deploy/kubernetes/build.py "$TEST_BUILT" "${options[@]}"
 if selected langgraph; then "$python" deploy/kubernetes/langgraph_images.py releases "$TEST_BUILT"; fi
 
