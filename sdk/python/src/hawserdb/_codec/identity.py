@@ -31,6 +31,7 @@ _NATIVE = frozenset({dict, list, tuple, str, int, float, bool, type(None)})
 _IMMUTABLE = {bytes, datetime.datetime, datetime.date, datetime.time, datetime.timedelta, uuid.UUID}
 _OPTIONAL = ("__pydantic_extra__", "__pydantic_private__")
 _flatten = itertools.chain.from_iterable
+_dict_of = operator.attrgetter("__dict__")
 
 
 @per_class
@@ -57,24 +58,44 @@ def _attributes_of(cls: Any) -> tuple[str, ...] | None:
 
 
 class _Instances(NamedTuple):
-    """Instances of one class, with the values of their attributes."""
+    """Instances of one class that have the same attributes, with a column of values for each.
+
+    Columns are faster to check than one dict per instance, because they need no iterators.
+    """
 
     cls: type
     objects: list[Any]
-    attributes: dict[str, list[Any]]
+    slots: dict[str, list[Any]]
+    entries: dict[str, list[Any]] | None
+    """The columns for the keys of ``__dict__``, or None if the class has none."""
+
+    def columns(self) -> list[list[Any]]:
+        return [*self.slots.values(), *(self.entries or {}).values()]
 
     def is_current(self) -> bool:
-        try:
-            return set(map(type, self.objects)) == {self.cls} and all(
-                are_identical(map(operator.attrgetter(name), self.objects), values)
-                for name, values in self.attributes.items()
-            )
-        except AttributeError:  # a slot was deleted
+        cls, objects, slots, entries = self
+        if operator.countOf(map(type, objects), cls) != len(objects):
             return False
+        try:
+            for name, values in slots.items():
+                if not are_identical(map(operator.attrgetter(name), objects), values):
+                    return False
+            if entries is None:
+                return True
+            dicts = list(map(_dict_of, objects))
+            for name, values in entries.items():
+                if not are_identical(map(operator.itemgetter(name), dicts), values):
+                    return False
+        except AttributeError, KeyError:  # an attribute was deleted
+            return False
+        return sum(map(len, dicts)) == len(entries) * len(dicts)
 
     def join(self, other: _Instances) -> _Instances:
-        both = {name: values + other.attributes[name] for name, values in self.attributes.items()}
-        return _Instances(self.cls, self.objects + other.objects, both)
+        slots = {name: values + other.slots[name] for name, values in self.slots.items()}
+        entries = self.entries
+        if entries and other.entries:
+            entries = {name: values + other.entries[name] for name, values in entries.items()}
+        return _Instances(self.cls, self.objects + other.objects, slots, entries)
 
 
 def _instances(level: list[Any], classes: Iterable[type]) -> list[_Instances] | None:
@@ -84,24 +105,36 @@ def _instances(level: list[Any], classes: Iterable[type]) -> list[_Instances] | 
         names = _attributes_of(cls)
         if names is None:
             return None
-        if names:
-            objects = list({id(value): value for value in level if type(value) is cls}.values())
-            try:
-                values = {name: list(map(operator.attrgetter(name), objects)) for name in names}
-            except AttributeError:  # a slot is empty
-                return None
-            for name in _OPTIONAL:  # a model gets these from its constructor, or never
-                if name in values and all(value is None for value in values[name]):
-                    del values[name]
-            found.append(_Instances(cls, objects, values))
+        if not names:
+            continue
+        by_keys: dict[tuple[str, ...] | None, list[Any]] = {}
+        for value in {id(value): value for value in level if type(value) is cls}.values():
+            keys = tuple(value.__dict__) if "__dict__" in names else None
+            by_keys.setdefault(keys, []).append(value)
+        try:
+            found += [_group(objects, names, keys) for keys, objects in by_keys.items()]
+        except AttributeError, KeyError:  # a slot is empty, or another thread has deleted a key
+            return None
     return found
+
+
+def _group(objects: list[Any], names: tuple[str, ...], keys: tuple[str, ...] | None) -> _Instances:
+    """Read the slots among ``names``, and the ``keys`` of each ``__dict__``."""
+    slots = {
+        name: list(map(operator.attrgetter(name), objects)) for name in names if name != "__dict__"
+    }
+    for name in _OPTIONAL:  # a model gets these from its constructor, or never
+        if name in slots and all(value is None for value in slots[name]):
+            del slots[name]
+    entries = None if keys is None else {key: [o.__dict__[key] for o in objects] for key in keys}
+    return _Instances(type(objects[0]), objects, slots, entries)
 
 
 def _merge(groups: Iterable[_Instances]) -> list[_Instances]:
     """Join the groups that have the same class and attributes."""
     merged: dict[object, _Instances] = {}
     for group in groups:
-        key = (group.cls, *group.attributes)
+        key = (group.cls, tuple(group.slots), tuple(group.entries or ()))
         merged[key] = merged[key].join(group) if key in merged else group
     return list(merged.values())
 
@@ -169,17 +202,18 @@ class Snapshot(NamedTuple):
             dicts += mappings
             values += children
             level = children + items + ([] if has_text_keys else keys)
-            level += _flatten(column for group in groups for column in group.attributes.values())
+            level += _flatten(column for group in groups for column in group.columns())
         return None
 
     def is_current(self) -> bool:
         """Report whether the values are unchanged since the snapshot was taken."""
-        return (
+        if self.containers and not (
             list(map(len, self.containers)) == self.lengths
             and are_identical(_flatten(self.containers), self.members)
             and are_identical(_flatten(map(dict.values, self.dicts)), self.values)
-            and all(group.is_current() for group in self.instances)
-        )
+        ):
+            return False
+        return all(map(_Instances.is_current, self.instances))
 
     def join(self, other: Snapshot) -> Snapshot:
         """Return a snapshot of the values of both snapshots."""
@@ -195,6 +229,6 @@ class Snapshot(NamedTuple):
 
     def references(self) -> int:
         """Return the number of references that the snapshot holds."""
-        columns = sum(len(each.objects) * (1 + len(each.attributes)) for each in self.instances)
+        columns = sum(len(each.objects) * (1 + len(each.columns())) for each in self.instances)
         contents = len(self.members) + len(self.dicts) + len(self.values)
         return 2 * len(self.containers) + contents + columns
