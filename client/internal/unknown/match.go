@@ -35,7 +35,7 @@ func match(before, after *node) (map[*node]*node, error) {
 	if err := m.pairEqual(func(n *node) string { return n.slot + n.text }); err != nil {
 		return nil, err
 	}
-	if err := m.pairEqual(func(n *node) string { return fmt.Sprint(n.structType) + n.text }); err != nil {
+	if err := m.pairEqual(contentOf); err != nil {
 		return nil, err
 	}
 	slots, names := map[string]bool{}, map[string]bool{} // of the new objects that may be changed copies
@@ -55,7 +55,61 @@ func match(before, after *node) (map[*node]*node, error) {
 			}
 		}
 	}
-	return m.sources, nil
+	if err := m.checkNewPointers(); err != nil {
+		return nil, err
+	}
+	return m.sources, m.checkCopiedFields()
+}
+
+// contentOf returns a text that is equal for equal objects of one type.
+func contentOf(n *node) string { return fmt.Sprint(n.structType) + n.text }
+
+// checkNewPointers checks each equal object that has another pointer and another path. If its neighbors have kept
+// their pointers, the step has not copied them all, and may have added a record that equals a removed one.
+func (m *matcher) checkNewPointers() error {
+	uncopiedSlots := map[string]bool{}
+	for old, hasSamePointer := range m.taken {
+		if hasSamePointer {
+			uncopiedSlots[old.slot] = true
+		}
+	}
+	for _, n := range m.news {
+		old := m.sources[n]
+		if old == nil || old.pointer == nil || n.pointer == nil {
+			continue
+		}
+		if n.pointer != old.pointer && n.path != old.path && uncopiedSlots[old.slot] {
+			if err := m.check(reasonReplaced, old); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkCopiedFields checks each struct in a field that the step has copied to a new place. The field may now hold
+// the next record, even if that record is equal.
+func (m *matcher) checkCopiedFields() error {
+	added := map[string]bool{}
+	for i := 0; i < len(m.news); i++ {
+		if n := m.news[i]; m.sources[n] == nil && n.structType != nil {
+			added[contentOf(n)] = true
+			i += len(n.tree) - 1 // the parts of a new record are no copies
+		}
+	}
+	for _, parent := range m.olds {
+		if parent.structType == nil {
+			continue
+		}
+		for _, old := range parent.children {
+			if old.structType != nil && old.place.path != "" && added[contentOf(old)] {
+				if err := m.check(reasonEqual, old); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
 func (m *matcher) freeOlds(olds []*node) []*node {

@@ -131,10 +131,15 @@ func TestFields_OtherRecord(t *testing.T) {
 		Accounts map[string]item
 		Pointers map[string]*item
 		Other    *other
+		Current  item
+		Closed   []item
+		Queue    []*item
 	}
 	const (
 		nested   = `{"Open":{"Number":17,"Line":{"Coupon":"x"}}}`
 		accounts = `{"Accounts":{"a":{"N":1,"Coupon":"x"},"b":{"N":2}}}`
+		current  = `{"Current":{"N":1,"Coupon":"x"}}`
+		queue    = `{"Queue":[{"N":1,"Coupon":"x"},{"N":2}]}`
 		pointers = `{"Pointers":{"a":{"N":1,"Coupon":"x"},"b":{"N":2}}}`
 	)
 	for name, c := range map[string]struct {
@@ -147,6 +152,10 @@ func TestFields_OtherRecord(t *testing.T) {
 		"the same with new pointers":        {pointers, func(s *shop) { s.Pointers["a"], s.Pointers["b"] = &item{N: 2}, &item{N: 1} }, false},
 		"a change that looks like a move":   {accounts, func(s *shop) { s.Accounts = map[string]item{"b": {N: 1}} }, false},
 		"an equal value of another type":    {accounts, func(s *shop) { s.Other = &other{N: 1}; delete(s.Accounts, "a") }, false},
+		"an equal next record":              {current, func(s *shop) { s.Closed, s.Current = []item{s.Current}, item{N: 1} }, false},
+		"an equal new item":                 {queue, func(s *shop) { s.Queue = append(s.Queue[1:], &item{N: 1}) }, false},
+		"another new record":                {current, func(s *shop) { s.Closed = []item{{N: 2}} }, true},
+		"a copied list":                     {queue, func(s *shop) { s.Queue = []*item{new(*s.Queue[1]), new(*s.Queue[0])} }, true},
 		"another entry":                     {accounts, func(s *shop) { s.Accounts["b"], s.Accounts["c"] = item{N: 3}, item{N: 4} }, true},
 		"a new key":                         {accounts, func(s *shop) { s.Accounts["c"] = s.Accounts["a"]; delete(s.Accounts, "a") }, true},
 		"swapped pointers":                  {pointers, func(s *shop) { s.Pointers["a"], s.Pointers["b"] = s.Pointers["b"], s.Pointers["a"] }, true},

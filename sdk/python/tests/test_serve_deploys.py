@@ -9,6 +9,7 @@ import collections
 import copy
 import dataclasses
 import enum
+import itertools
 import json
 import threading
 import uuid
@@ -115,6 +116,88 @@ def test_a_replaced_object_with_unknown_fields_is_not_saved(change, path):
         match=rf"cannot keep the field state\.{path}\.owner, .* remove the field with a migration",
     ):
         saved(Board, STORED, change)
+
+
+@dataclass
+class Old:
+    n: int
+
+
+@dataclass
+class New(Old):
+    note: str = ""
+
+
+@dataclass
+class Refund:
+    n: int
+
+
+@dataclass
+class Shop[T]:
+    named: dict[str, T]
+    queue: list[T]
+    past: list[T]
+    refunds: list[Refund]
+
+
+class OldShop(Shop[Old]):
+    pass
+
+
+class NewShop(Shop[New]):
+    pass
+
+
+def transfer(shop, _):
+    a, b = shop.named["a"], shop.named["b"]
+    shop.named.update(a=dataclasses.replace(a, n=a.n + 1), b=dataclasses.replace(b, n=b.n - 1))
+
+
+def reopen(shop, item):
+    shop.past.append(copy.copy(shop.named["a"]))
+    shop.named["a"] = item(shop.named["a"].n)
+
+
+SAFE_EDITS = [
+    lambda shop, _: setattr(shop.queue[0], "n", shop.queue[0].n + 10),
+    lambda shop, _: shop.queue.reverse(),
+    lambda shop, _: shop.past.append(shop.queue.pop(0)),
+    lambda shop, _: shop.named.update(a=shop.named["b"], b=shop.named["a"]),
+    lambda shop, _: shop.named.update(b=copy.copy(shop.named["b"])),
+]
+EDITS = [
+    *SAFE_EDITS,
+    transfer,
+    reopen,
+    lambda shop, item: shop.queue.append(item(shop.queue.pop(0).n)),
+    lambda shop, item: shop.past.append(item(shop.queue.pop(0).n)),
+    lambda shop, _: shop.refunds.append(Refund(shop.queue.pop(0).n)),
+]
+
+
+def test_an_old_build_saves_what_the_new_build_would_save_or_refuses():
+    a, b, *queue = ({"n": n, "note": f"note {n}"} for n in range(1, 8))
+    stored = {"named": {"a": a, "b": b}, "queue": queue, "past": [], "refunds": []}
+    # In some pairs of edits, a new record takes the very place of an equal one, like a copy.
+    steps = [(edit,) for edit in EDITS] + list(itertools.product(SAFE_EDITS[:1], EDITS))
+    steps += itertools.product(SAFE_EDITS, repeat=3)
+    for step in steps:
+
+        def change(shop, step=step):
+            for edit in step:
+                edit(shop, Old if isinstance(shop, OldShop) else New)
+
+        try:
+            got = saved(OldShop, stored, change)
+        except HawserError as error:
+            is_safe = len(step) == 1 and step[0] in SAFE_EDITS
+            if is_safe or error.code != "schema":
+                raise
+        else:
+            want = saved(NewShop, stored, change)
+            got = dataclasses.asdict(_state.convert(got, NewShop))
+            assert got == want, [EDITS.index(edit) for edit in step]
 
 
 def test_equal_objects_are_told_apart_by_identity_or_position():

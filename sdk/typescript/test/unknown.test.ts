@@ -31,6 +31,28 @@ const edits: ((order: Order) => unknown)[] = [
   (order) => Object.assign(order, { items: structuredClone(order.items) }),
 ];
 
+test("a field never moves to an equal record", () => {
+  const noted = { n: 1, note: "x" };
+  type Row = { n: number; line?: { n: number } };
+  type Shop = { a: Row; b: Row; rows: Row[]; past: Row[] };
+  const decode = ({ data }: Encoded): Shop =>
+    JSON.parse(JSON.stringify(decodeJson(data), (key, value) => (key === "note" ? undefined : value)));
+  const cases: [Partial<Shop>, (shop: Shop) => unknown][] = [
+    [{ a: noted }, (shop) => Object.assign(shop, { a: { n: 2 }, b: { n: 1 } })],
+    [{ a: noted }, (shop) => Object.assign(shop, { past: [structuredClone(shop.a)], a: { n: 1 } })],
+    [{ rows: [noted, { n: 3 }] }, ({ rows }) => rows.shift() && rows.push({ n: 1 })],
+    [{ rows: [noted, { n: 3 }] }, ({ rows, past }) => rows.shift() && past.push({ n: 1 })],
+    [{ rows: [{ n: 17, line: noted }, { n: 18 }] }, ({ rows }) => rows.shift() && rows.push({ n: 19, line: { n: 1 } })],
+  ];
+  for (const [parts, step] of cases) {
+    const stored = encode({ a: { n: 0 }, b: { n: 2 }, rows: [], past: [], ...parts });
+    const [state, unknown] = [decode(stored), new UnknownFields(decode)];
+    unknown.find(stored, state);
+    step(state);
+    assert.throws(() => unknown.add(encode(state), state), { code: "schema" }, String(step));
+  }
+});
+
 test("an old build saves what the new build would save, or refuses", () => {
   const longer = (steps: (typeof edits)[]) => steps.flatMap((step) => edits.map((edit) => [...step, edit]));
   const single = longer([[]]);

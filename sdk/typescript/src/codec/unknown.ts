@@ -4,7 +4,8 @@
 // Keeps the stored fields that the option `parse` drops, because another build of the program may need them.
 //
 // A field is unknown if decoding and encoding the state drops it. The field belongs to its object, and a save adds it
-// to that object's successor: the same object, a spread copy, or an equal copy. docs/reference/run.md has the rules.
+// to that object's successor: the same object, a spread copy, or an equal copy that cannot be another record.
+// docs/reference/run.md has the rules.
 
 import { HawserError } from "../base/errors.js";
 import { decodeJson, type Encoded, encode, isJson, isSame, stringify } from "./state.js";
@@ -23,10 +24,15 @@ interface Entry {
   text: string;
   /** This object and all objects in it, in the order of the JSON. */
   tree: Entry[];
+  /** The innermost object around this one. */
+  parent?: Entry;
   /** The list that has this object as an item. */
   list: Entry[] | undefined;
   unknown: [string, unknown][];
 }
+
+const reasonEqual = "the step moved or removed one of several equal objects";
+const reasonReplaced = "the step replaced its object, or removed that object and added a similar one";
 
 /** Marks an object that has unknown fields. A spread copies the mark, and JSON omits it. */
 const tag = Symbol("hawserdb.unknownFields");
@@ -133,6 +139,7 @@ function entriesOf(value: unknown, encoded: unknown, path: Path, list?: Entry[])
   const entry: Entry = { path, slot, value, instance, text: stringify(value, "state"), tree: [], list, unknown: [] };
   list?.push(entry);
   entry.tree = [entry, ...Object.entries(value).flatMap(([name, item]) => entriesOf(item, instance?.[name], [...path, name]))];
+  for (const inner of entry.tree.slice(1)) inner.parent ??= entry;
   return entry.tree;
 }
 
@@ -183,6 +190,7 @@ function match(olds: Entry[], news: Entry[], known: Map<unknown, Entry | undefin
     const [carrier] = carriers(old);
     if (carrier) throw ambiguous(carrier.path, carrier.unknown[0]?.[0] ?? "", reason);
   };
+  const paired: [old: Entry, copy: Entry][] = [];
   // Pair equal copies in the same place or list, and then anywhere. Outer objects come first.
   for (const key of [({ slot, text }: Entry) => slot + text, ({ text }: Entry) => text]) {
     const copies = groupBy(news, key);
@@ -198,8 +206,9 @@ function match(olds: Entry[], news: Entry[], known: Map<unknown, Entry | undefin
       const fields = ({ tree }: Entry) => stringify([...tree.map(({ unknown }) => unknown)], "state");
       if (inPlace.length === before.length) after = inPlace;
       else if (after.length > before.length || new Set(before.map(fields)).size > 1)
-        for (const old of before) check(old, "the step moved or removed one of several equal objects");
+        for (const old of before) check(old, reasonEqual);
       for (const [i, old] of before.slice(0, after.length).entries()) {
+        paired.push([old, after[i] as Entry]);
         for (const [k, inner] of old.tree.entries()) {
           const entry = after[i]?.tree[k] as Entry;
           if (!source.has(entry)) source.set(entry, inner);
@@ -215,10 +224,25 @@ function match(olds: Entry[], news: Entry[], known: Map<unknown, Entry | undefin
     const has = (entry: Entry, name: string) => Object.hasOwn(entry.value, name);
     const isSimilar = (entry: Entry) => entry.slot === old.slot || Object.keys(old.value).some((name) => has(entry, name));
     // A step may write fields that its own `parse` drops. An object that has such a field is no copy.
-    if (added.some((entry) => isSimilar(entry) && !old.unknown.some(([name]) => has(entry, name))))
-      check(old, "the step replaced its object, or removed that object and added a similar one");
+    if (added.some((entry) => isSimilar(entry) && !old.unknown.some(([name]) => has(entry, name)))) check(old, reasonReplaced);
+  }
+  // An equal object may be another record, and not a copy.
+  const oldPaths = new Set(olds.map(({ path }) => JSON.stringify(path)));
+  const uncopiedSlots = new Set([...identical.keys()].map(({ slot }) => slot));
+  const twins = new Map(added.map(({ text, slot }) => [text, slot]));
+  for (const [old, copy] of paired) {
+    if ((twins.get(old.text) ?? old.slot) !== old.slot) check(old, reasonEqual);
+    const place = formerPath(copy, source);
+    if (JSON.stringify(place) === JSON.stringify(old.path)) continue;
+    const isOccupied = typeof place?.at(-1) === "string" && oldPaths.has(JSON.stringify(place));
+    if (!place || isOccupied || uncopiedSlots.has(old.slot) || uncopiedSlots.has(copy.slot)) check(old, reasonReplaced);
   }
   return source;
+}
+
+/** Returns the path that an object's place had before the step, or undefined in a new record. */
+function formerPath({ path, parent }: Entry, source: Map<Entry, Entry>): Path | undefined {
+  return parent ? source.get(parent)?.path.concat(path.slice(parent.path.length)) : path;
 }
 
 /** Returns the objects that a step has cut out of a list: a later item is still there, and no new item precedes it. */

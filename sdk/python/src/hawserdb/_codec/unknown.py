@@ -4,8 +4,8 @@
 """Keeps the stored fields that a state's class lacks, because another build may need them.
 
 A field is unknown if decoding and encoding the state drops it. The field belongs to its object, and
-a save adds it to that object's successor: the same instance, or else an equal copy.
-docs/reference/run.md has the rules.
+a save adds it to that object's successor: the same instance, or else an equal copy that
+cannot be another record. docs/reference/run.md has the rules.
 """
 
 from __future__ import annotations
@@ -22,6 +22,8 @@ from . import state as _state
 from .plain import ENCODING_ERRORS, to_json
 
 Path = tuple[str | int, ...]
+_EQUAL = "the step moved or removed one of several equal objects"
+_REPLACED = "the step replaced its object, or removed that object and added a similar one"
 
 
 @dataclasses.dataclass(eq=False)
@@ -35,6 +37,8 @@ class _Object:
     text: str
     tree: list[_Object] = dataclasses.field(default_factory=list)
     """This object and all objects in it, in the order of the JSON."""
+    parent: _Object | None = None
+    """The innermost object around this one."""
     unknown: dict[str, Any] = dataclasses.field(default_factory=dict)
 
     @property
@@ -90,7 +94,7 @@ class UnknownFields:
             return data
         root = json.loads(data)
         fields = collections.defaultdict[tuple[Path, str], list[tuple[dict[str, Any], Any]]](list)
-        for new, old in _match(self._objects, _objects(root, state, ())).items():
+        for new, old in _Matcher(self._objects, _objects(root, state, ())).match().items():
             for name in old.unknown:
                 if name not in new.value:
                     fields[new.slot, name].append((new.value, old.unknown[name]))
@@ -192,6 +196,8 @@ def _objects(value: Any, instance: Any, path: Path) -> list[_Object]:
             found += _objects(item, members.get(key), (*path, key))
     if isinstance(value, dict):
         found[0].tree = found
+        for inner in found[1:]:
+            inner.parent = inner.parent or found[0]
     return found
 
 
@@ -256,58 +262,90 @@ def _sources(stored: list[Any], known: list[Any], path: Path) -> list[Any]:
     return []
 
 
-def _match(olds: list[_Object], news: list[_Object]) -> dict[_Object, _Object]:
-    """Return the predecessor of each new object that has one.
+class _Matcher:
+    """Pairs the objects of a state before and after a step."""
 
-    Raise HawserError if an unknown field might be misplaced.
-    """
-    # An instance that occurs twice in the state identifies no position.
-    counts = collections.Counter(id(old.instance) for old in olds)
-    by_id = {
-        id(old.instance): old
-        for old in olds
-        if old.instance is not None and counts[id(old.instance)] == 1
-    }
-    source = {new: by_id[id(new.instance)] for new in news if id(new.instance) in by_id}
-    if news and not news[0].path and not olds[0].path:  # the state itself may be replaced
-        source.setdefault(news[0], olds[0])
-    identical = set(source.values())
-    taken = set(identical)
+    def __init__(self, olds: list[_Object], news: list[_Object]) -> None:
+        self._olds, self._news = olds, news
+        # An instance that occurs twice in the state identifies no position.
+        counts = collections.Counter(id(old.instance) for old in olds)
+        by_id = {
+            id(old.instance): old
+            for old in olds
+            if old.instance is not None and counts[id(old.instance)] == 1
+        }
+        self._source = {new: by_id[id(new.instance)] for new in news if id(new.instance) in by_id}
+        if news and not news[0].path and not olds[0].path:  # the state itself may be replaced
+            self._source.setdefault(news[0], olds[0])
+        self._identical = set(self._source.values())
+        self._taken = set(self._identical)
+        # The outermost objects that only their equality has paired.
+        self._copies: list[tuple[_Object, _Object]] = []
 
-    def check(old: _Object, reason: str) -> None:
-        carrier = next((each for each in old.tree if each.unknown and each not in identical), None)
-        if carrier:
-            raise _ambiguous(carrier.path, next(iter(carrier.unknown)), reason)
+    def match(self) -> dict[_Object, _Object]:
+        """Return the predecessor of each new object that has one.
 
-    keys: list[Callable[[_Object], object]] = [
-        lambda each: (each.slot, each.text),
-        lambda each: each.text,
-    ]
-    for key in keys:  # equal copies in the same place or list, and then anywhere
-        for before, after in _groups(
-            olds, news, key, lambda each: each not in taken and each not in source
-        ):
+        Raise HawserError if an unknown field might be misplaced.
+        """
+        self._pair_equal(lambda each: (each.slot, each.text))
+        self._pair_equal(_content)
+        added = [new for new in self._news if new not in self._source]
+        slots, names = {new.slot for new in added}, {name for new in added for name in new.value}
+        for old in self._olds:
+            if old not in self._taken and (old.slot in slots or not names.isdisjoint(old.value)):
+                self._check(old, _REPLACED)
+        self._check_copies(added)
+        return self._source
+
+    def _check(self, old: _Object, reason: str) -> None:
+        """Raise HawserError if an object contains an unknown field that no instance locates."""
+        for each in old.tree:
+            if each.unknown and each not in self._identical:
+                raise _ambiguous(each.path, next(iter(each.unknown)), reason)
+
+    def _is_free(self, each: _Object) -> bool:
+        return each not in self._taken and each not in self._source
+
+    def _pair_equal(self, key: Callable[[_Object], object]) -> None:
+        for before, after in _groups(self._olds, self._news, key, self._is_free):
             by_path = {new.path: new for new in after}
+            variants = {repr([each.unknown for each in old.tree]) for old in before}
             if all(old.path in by_path for old in before):
                 after = [by_path[old.path] for old in before]
-            elif (
-                len(after) > len(before)
-                or len({repr([each.unknown for each in old.tree]) for old in before}) > 1
-            ):
+            elif len(after) > len(before) or len(variants) > 1:
                 for old in before:
-                    check(old, "the step moved or removed one of several equal objects")
+                    self._check(old, _EQUAL)
             for old, new in zip(before, after, strict=False):
                 for inner_old, inner_new in zip(old.tree, new.tree, strict=True):
-                    source.setdefault(inner_new, inner_old)
-                taken.update(old.tree)
-    added = [new for new in news if new not in source]
-    slots, names = {new.slot for new in added}, {name for new in added for name in new.value}
-    for old in olds:
-        if old not in taken and (old.slot in slots or not names.isdisjoint(old.value)):
-            check(
-                old, "the step replaced its object, or removed that object and added a similar one"
-            )
-    return source
+                    self._source.setdefault(inner_new, inner_old)
+                self._taken.update(old.tree)
+                self._copies.append((old, new))
+
+    def _check_copies(self, added: list[_Object]) -> None:
+        """Check each equal object that may be another record, and not a copy."""
+        old_paths = {old.path for old in self._olds}
+        uncopied_slots = {old.slot for old in self._identical}
+        twins = {_content(new): new.slot for new in added}
+        for old, new in self._copies:
+            if twins.get(_content(old), old.slot) != old.slot:
+                self._check(old, _EQUAL)
+            place = self._former_path(new)
+            if place == old.path:
+                continue
+            is_occupied = place and isinstance(place[-1], str) and place in old_paths
+            if place is None or is_occupied or not uncopied_slots.isdisjoint((old.slot, new.slot)):
+                self._check(old, _REPLACED)
+
+    def _former_path(self, new: _Object) -> Path | None:
+        """Return the path that an object's place had before the step, or None in a new record."""
+        if new.parent is None:
+            return new.path
+        home = self._source.get(new.parent)
+        return home.path + new.path[len(new.parent.path) :] if home else None
+
+
+def _content(each: _Object) -> tuple[type, str]:
+    return type(each.instance), each.text
 
 
 def _groups(
