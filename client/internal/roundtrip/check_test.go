@@ -93,6 +93,8 @@ func samples() []sample {
 		{value: rounding{map[string]any{"a": 1, "b": left{2}}}},
 		{value: numbered{"a"}},
 		{value: day{time.Now()}},
+		{value: forwarding{map[string]*counter{"a": {Name: "a"}}}},
+		{value: managing{Part: counter{count: "1"}}},
 
 		{value: counter{count: "1"}, want: "state.count"},
 		{value: chain{Next: &chain{Items: []counter{{}, {count: "1"}}}}, want: "state.Next.Items.count"},
@@ -112,6 +114,8 @@ func samples() []sample {
 		{indirect{&left{1}}, "state.left", true},
 		{oneWay{n: 1}, "state.n", true},
 		{signed{"a", "1"}, "state.signature", true},
+		{listing{{count: "1"}}, "state.counter.count", true},
+		{forwarding{map[string]*counter{"a": {count: "1"}}}, "state.counter.count", true},
 		{euros(500), "state", true},
 		{short("abcd"), "state", true},
 		{map[upper]int{"a": 1, "A": 1}, "state.a", true},

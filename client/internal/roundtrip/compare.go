@@ -145,7 +145,7 @@ func isBlank(v reflect.Value) bool {
 }
 
 // compareEncoded compares two values that encode themselves. data is the JSON of saved, which shows the losses of
-// the decoder. The encoder may take a lock, so the values are read as little as possible, and no map is iterated.
+// the decoder. The encoder may take a lock, so a struct with a lock is not read.
 func (c comparer) compareEncoded(saved, restored reflect.Value, data []byte) *loss {
 	s := shapeOf(saved.Type())
 	c.isStrict = false
@@ -159,6 +159,11 @@ func (c comparer) compareEncoded(saved, restored reflect.Value, data []byte) *lo
 	}
 	if l := c.compareEncodings(saved, data, encodeInPlace(restored)); l != nil {
 		return l
+	}
+	if !c.isOtherCodec {
+		if l := compareNested(saved, restored); l != nil {
+			return l
+		}
 	}
 	switch kind := saved.Kind(); {
 	case kind == reflect.Struct:

@@ -73,6 +73,29 @@ type forgetful struct{ Kept, Forgotten int }
 
 func (f forgetful) MarshalJSON() ([]byte, error) { return json.Marshal(struct{ Kept int }{f.Kept}) }
 
+// forwarding has methods that leave the work to encoding/json, and listing has only such an encoder.
+type (
+	forwarding struct{ Items map[string]*counter }
+	listing    []counter
+)
+
+func (f forwarding) MarshalJSON() ([]byte, error)     { return json.Marshal(f.Items) }
+func (f *forwarding) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &f.Items) }
+func (l listing) MarshalJSON() ([]byte, error)        { return json.Marshal([]counter(l)) }
+
+// managing stores the unexported field of its part, and restores a cycle.
+type managing struct {
+	Part counter
+	Self *managing
+}
+
+func (m managing) MarshalJSON() ([]byte, error) { return json.Marshal(m.Part.count) }
+
+func (m *managing) UnmarshalJSON(data []byte) error {
+	m.Self = m
+	return json.Unmarshal(data, &m.Part.count)
+}
+
 // variant decodes both of its fields into the first.
 type variant struct{ A, B *int }
 
