@@ -126,8 +126,17 @@ class Types:
         more = self._rng.choice([{}, {"more": Kind(int, lambda: 7)}])
         subclass = self._record(more, in_model, base.hint, fields)
         secret = Kind(pydantic.SecretStr, lambda: pydantic.SecretStr("token"))
+        row = typing.TypedDict("Row", {"first": int})  # noqa: UP013
+        holder = self._record({"row": Kind(row, lambda: {"first": 1})}, True)
+
+        def with_unknown_key() -> Any:
+            value = holder.make()
+            value.row["second"] = 2
+            return value
+
         return self._rng.choice(
             [
+                Kind(holder.hint, with_unknown_key),
                 self._either(base, self._record(fields, in_model)),
                 self._either(base, subclass),
                 Kind(base.hint, self._either(base, subclass).make),
@@ -162,14 +171,26 @@ class Types:
             hints = {name: (kind.hint, ...) for name, kind in fields.items()}
             model = pydantic.create_model(self._name(), **options, **hints)
             return Kind(model, lambda: model.model_validate(values(), by_name=True))
+        # A class with a hazard may be a base, whose constructor must take all values.
+        late = [
+            n for n in fields if not self._has_hazards and n != "log" and self._rng.random() < 0.2
+        ]
         cls = dataclasses.make_dataclass(
             self._name(),
-            [(name, kind.hint) for name, kind in fields.items()],
+            [(n, kind.hint, dataclasses.field(init=n not in late)) for n, kind in fields.items()],
             bases=(base,) if base else (),
             slots=self._rng.random() < 0.3,
             frozen=base.__dataclass_params__.frozen if base else self._rng.random() < 0.3,
         )
-        return Kind(cls, lambda: cls(**values()))
+
+        def make() -> Any:
+            given = values()
+            instance = cls(**{name: item for name, item in given.items() if name not in late})
+            for name in late:
+                object.__setattr__(instance, name, given[name])
+            return instance
+
+        return Kind(cls, make)
 
 
 def members_of(value: Any) -> dict[Any, Any] | None:

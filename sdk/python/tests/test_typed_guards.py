@@ -53,6 +53,15 @@ class Ranking:
         self.scores.sort()
 
 
+@dataclass
+class Bill:
+    prices: list[int] = field(default_factory=list)
+    total: int = field(init=False)
+
+    def __post_init__(self):
+        self.total, self.distinct = sum(self.prices), set(self.prices)
+
+
 class Cart(pydantic.BaseModel):
     prices: list[int] = []
 
@@ -141,6 +150,7 @@ CASES = {
     ),
     "the configuration strips": (Name(), assign(text=" a "), Name(text="a")),
     "__post_init__ sorts": (Ranking(), assign(scores=[2, 1]), Ranking([1, 2])),
+    "__post_init__ computes": (Bill(), assign(prices=[1, 2]), Bill([1, 2])),
     "a computed field": (Cart(), assign(prices=[1, 2]), Cart(prices=[1, 2])),
     "a computed extra": (OpenCart(), assign(prices=[1]), OpenCart(prices=[1], total=1)),
     "library types": (Library(), assign(**LIBRARY), Library(**LIBRARY)),

@@ -12,7 +12,7 @@ import json
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal, NewType, Protocol
+from typing import Any, Literal, NewType, Protocol, TypedDict
 
 import pydantic
 import pytest
@@ -26,6 +26,7 @@ from hawserdb._codec import layout as _layout
 from hawserdb._codec import result as _result
 from hawserdb._codec import state as _state
 from hawserdb._codec.convert import convert
+from hawserdb._codec.plain import Unencodable
 from hawserdb._codec.save_cache import SaveCache
 from hawserdb._codec.shape import Shape
 
@@ -93,15 +94,17 @@ def test_a_generated_state_is_refused_exactly_if_it_would_not_come_back(has_haza
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
 @pytest.mark.parametrize("has_hazards", [False, True])
-def test_a_generated_result_comes_back_or_is_not_kept(has_hazards):
+def test_a_generated_result_comes_back_or_is_refused(has_hazards):
     seed = chosen_seed()
     rng = random.Random(seed)
     for _ in range(100):
         root, _ = Types(rng, has_hazards=has_hazards).root()
         value = root.make()
-        data = _result.encode_as(value, root.hint, 1 << 20)
-        assert data or has_hazards, f"seed {seed}"
-        if data:
+        try:
+            data = _result.encode_as(value, root.hint, 1 << 20)
+        except Unencodable:
+            assert has_hazards, f"seed {seed}"
+        else:
             restored = convert(_result.decode(data), root.hint)
             assert describe(restored) == describe(value), f"seed {seed}"
 
@@ -183,6 +186,35 @@ class Cents:
 class Shop:
     def __post_init__(self):
         self.refunds = []
+
+
+@dataclass
+class Account:
+    opening: int
+    balance: int = field(init=False)
+
+    def __post_init__(self):
+        self.balance = self.opening
+
+
+class Row(TypedDict):
+    name: str
+
+
+class Sheet(pydantic.BaseModel):
+    rows: list[Row] = []
+
+
+class Key(pydantic.BaseModel):
+    key: pydantic.SecretBytes
+
+
+class Revalidated(pydantic.BaseModel, revalidate_instances="always"):
+    next: Revalidated | None = None
+
+
+class Extended(Revalidated):
+    more: int = 1
 
 
 class Login(pydantic.BaseModel):
@@ -286,6 +318,10 @@ def test_a_defaultdict_keeps_the_factory_of_its_field(agent):
         (Home(price=1.5), r"state\.price: the value would be loaded as another value"),
         (Cents(1), r"state\.amount: the value would be loaded as another value"),
         (having(Shop(), refunds=["a"]), r"state\.refunds: the attribute is not a field"),
+        (having(Account(1), balance=2), r"state\.balance: the constructor sets this field"),
+        (having(Sheet(), rows=[{"name": "a", "by": 2}]), r"state\.rows\[0\]\['by'\]: "),
+        ({"a": Key(key=b"t-17")}, r"state\['a'\]\.key: the secret"),
+        (having(Revalidated(), next=Extended()), r"state\.next: Extended would be loaded as"),
         (having(Deposit(1), typo=1), r"state\.typo: the attribute is not a field"),
         (having(Login(), _seen=["a"]), r"state\._seen: the attribute is not a field"),
     ],
@@ -312,12 +348,38 @@ def test_a_state_that_does_not_match_its_hints_still_loads():
     assert state == Old(**stored)
 
 
-@pytest.mark.parametrize("as_", [None, Login])
-def test_a_result_with_a_secret_is_not_recorded_as_asterisks(hawser, agent, as_):
+def test_a_computed_field_that_was_stored_out_of_date_is_computed_again():
+    assert _state.convert({"opening": 5, "balance": 0}, Account).balance == 5
+
+
+def test_a_loaded_instance_may_not_change_a_computed_field():
+    account = _state.convert({"opening": 5}, Account)
+    account.balance += 1
+    with pytest.raises(Invalid, match=r"state\.balance: the constructor"):
+        _state.encode_state(account)
+
+
+@pytest.mark.parametrize(
+    ("result", "as_"),
+    [
+        (LOGIN, None),
+        (LOGIN, Login),
+        ([LOGIN, b"bytes"], None),
+        (Key(key=b"t-17"), None),
+        ({"token": LOGIN.token}, None),
+        (Ledger(anything=LOGIN.token), Ledger),
+    ],
+)
+def test_a_result_with_a_secret_fails_at_once_without_another_call(hawser, agent, result, as_):
     agent.save(0)
-    assert agent.effect("login", lambda: LOGIN, as_=as_) == LOGIN
-    with Hawser(hawser.url) as other, pytest.raises(EffectResultGone):
-        other.agent(agent.name).effect("login", pytest.fail, as_=as_)
+    with pytest.raises(Invalid, match=r"will not run again, .*: result.*: the secret") as error:
+        agent.effect("login", lambda: result, as_=as_, on_unknown="retry")
+    assert isinstance(error.value, EffectResultGone)
+    assert "t-17" not in str(error.value)
+    with Hawser(hawser.url) as other:
+        for handle in (agent, other.agent(agent.name)):
+            with pytest.raises(EffectResultGone):
+                handle.effect("login", pytest.fail, as_=as_, on_unknown="retry")
 
 
 @dataclass

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import pydantic
 import pytest
 from pydantic.alias_generators import to_camel
-from test_typed_guards import assign, next_state
+from test_typed_guards import Bill, assign, next_state
 from test_typed_states import LOGIN, Deposit, Ledger, Withdrawal
 
 from hawserdb import Conflict, Done, HawserError, Invalid, NotFound
@@ -59,6 +59,25 @@ def test_a_vote_that_would_lose_data_is_no_and_a_commit_does_not_hide_a_loss(haw
     with pytest.raises(Invalid, match="Withdrawal would be loaded as Deposit"):
         running.result(120)
     assert agent.load(as_=Ledger) == Ledger([Deposit(1)])
+
+
+def test_a_computed_field_follows_a_commit_and_a_later_change(hawser, agent):
+    waits, has_committed = threading.Event(), threading.Event()
+
+    def step(turn):
+        turn.wait(lambda: (waits.set(), has_committed.wait(120)))
+        turn.state.prices.append(2)
+        raise Done
+
+    def prepare(bill, _):
+        bill.prices.append(1)
+
+    running = in_thread(lambda: hawser.run(agent.name, step, start=Bill(), prepare=prepare))
+    assert waits.wait(120)
+    hawser.transact({agent.name: None}, timeout=120)
+    has_committed.set()
+    running.result(120)
+    assert agent.load(as_=Bill).total == 3
 
 
 def test_a_message_with_a_masked_secret_is_refused(agent):

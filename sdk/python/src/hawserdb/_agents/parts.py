@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._base.errors import Invalid
+from .._codec import computed as _computed
 from .._codec import state as _state
 
 Keys = tuple[Any, ...]
@@ -164,6 +165,8 @@ class _Patch:
         state = self._merge(new, (), self._old)
         for target, items in self._refills:  # only now, because the comparisons need the old state
             _refill(target, items)
+        for target, _ in self._refills:
+            _computed.remember(target)
         return state
 
     def _merge(self, new: Any, keys: Keys, previous: Any) -> Any:
@@ -226,9 +229,7 @@ def _is_equal(old: Any, new: Any) -> bool:
         return True
     before = content_of(old) or {}
     after = content_of(new) or {}
-    keys = before.keys() & after.keys()
-    if dataclasses.is_dataclass(old):  # only the constructor's fields are decoded
-        keys &= {field.name for field in dataclasses.fields(old) if field.init}
+    keys = (before.keys() & after.keys()).difference(_computed.computed_fields(type(old)))
     return all(_is_equal(before[key], after[key]) for key in keys)
 
 

@@ -22,8 +22,9 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from .._base.signatures import hints_of, missing_type, signature_of
+from . import computed as _computed
 from .per_class import per_class
-from .plain import ENCODING_ERRORS, to_json
+from .plain import to_json
 
 MISMATCHES = (ValueError, TypeError, KeyError, AttributeError)
 """The errors of a conversion."""
@@ -266,9 +267,11 @@ class Option:
                 if type(item) is collections.defaultdict:
                     item.default_factory = _default_factory(cls.__dataclass_fields__[name])
         instance = construct(cls, values)
+        if _computed.has_own_constructor(cls):
+            _computed.remember(instance)
+            return instance
         for name in late:
-            # A value that the constructor has derived may share objects with other fields.
-            if name in value and not _is_stored_as(instance, name, value[name]):
+            if name in value:
                 with contextlib.suppress(*MISMATCHES, NameError):
                     object.__setattr__(instance, name, self.fields()[name].convert(value[name]))
         return instance
@@ -330,13 +333,6 @@ def _key(key: str, hint: Hint) -> Any:
             if isinstance(converted := hint.convert(key), (enum.Enum, str)):
                 return converted
     return key
-
-
-def _is_stored_as(instance: Any, name: str, data: Any) -> bool:
-    try:
-        return to_json(getattr(instance, name)) == to_json(data)
-    except (*ENCODING_ERRORS, AttributeError):
-        return False
 
 
 def _default_factory(field: dataclasses.Field[Any]) -> Any:

@@ -3,10 +3,11 @@
 
 """Finds the data that a value would lose between a save and the next load.
 
-A restored value must equal the saved one, class by class. There are three exceptions:
+A restored value must equal the saved one, class by class. There are four exceptions:
 
 * Where no hint names a value's class, the value may come back as its JSON data.
 * A class may normalize its fields, such as by sorting them, if a second pass changes nothing.
+* A value that a dataclass's constructor computes may be out of date, if no step has changed it.
 * A model's excluded fields, cached properties, and resources such as locks are not stored.
 
 Errors name places and classes, and never contain values.
@@ -26,6 +27,7 @@ import types
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from .computed import computed_fields, is_untouched
 from .hints import SCALARS, Hint, construct, option_of
 from .per_class import per_class
 from .plain import Unencodable, is_record
@@ -33,6 +35,7 @@ from .plain import Unencodable, is_record
 ANY = Hint(Any)
 _SEQUENCES = (list, tuple, collections.deque)
 _SETS = (set, frozenset)
+_ASTERISKS = "**********"  # the JSON of pydantic's secrets
 
 _MASKED = (
     "the secret would be stored as asterisks; keep it outside of Hawser, "
@@ -46,10 +49,14 @@ _ATTRIBUTE = (
     "the attribute is not a field, so its value would be lost; "
     "make it a field, or a functools.cached_property if it is a cache"
 )
+_COMPUTED = (
+    "the constructor sets this field at each load, so its value would be lost; remove init=False "
+    "and give the field a default, or make it a property if it is derived"
+)
 
 
-class _UnknownKey(Unencodable):
-    """A key that a model would drop. Its validation does that too, but is no normalization."""
+class _Dropped(Unencodable):
+    """Data that a class has no field for. A validation drops it too, but is no normalization."""
 
 
 class _Class(NamedTuple):
@@ -57,6 +64,8 @@ class _Class(NamedTuple):
 
     stored: tuple[str, ...]
     """The fields that are not excluded."""
+    computed: tuple[str, ...]
+    """The stored fields that a load does not read."""
     ignored: frozenset[str]
     """The names of all fields, computed fields and cached properties."""
     slots: tuple[str, ...]
@@ -75,6 +84,7 @@ def _class_of(cls: Any) -> _Class | None:
     slots = [name for name, member in members if isinstance(member, types.MemberDescriptorType)]
     return _Class(
         tuple(name for name in names if not (is_model and infos[name].exclude)),
+        computed_fields(cls),
         frozenset((*names, *cached, *getattr(cls, "__pydantic_computed_fields__", ()))),
         tuple(name for name in slots if name not in names and not name.startswith("__")),
         is_model,
@@ -166,6 +176,8 @@ class _Comparison:
     def _compare_mappings(
         self, value: Mapping[Any, Any], restored: Mapping[Any, Any], hint: Hint
     ) -> None:
+        if len(value) > len(restored) and any(option.is_typed_dict for option in hint.options):
+            raise _unknown_key("a TypedDict", next(key for key in value if key not in restored))
         if len(value) != len(restored):
             raise Unencodable(_CHANGED)
         twins = {key: key for key in restored}
@@ -178,23 +190,29 @@ class _Comparison:
         try:
             self._compare_fields(value, restored, info)
         except Unencodable as error:
-            if isinstance(error, _UnknownKey) or not self._is_normalized(value, restored, info):
+            if isinstance(error, _Dropped) or not self._is_normalized(value, restored, info):
                 raise
-        if self._has_attributes and (attributes := _attributes(value, info)):
-            others = _attributes(restored, info)
-            for name, item in attributes.items():
-                if _is_opaque(item) or (item is None and name not in others):
-                    continue
-                try:
-                    if name not in others:
-                        raise Unencodable(_ATTRIBUTE)
-                    self.compare(item, others[name], ANY)
-                except Unencodable:
-                    raise Unencodable(_ATTRIBUTE, f".{name}") from None
+        for name in info.computed:
+            if not self._is_recomputed(value, restored, name):
+                raise Unencodable(_COMPUTED, f".{name}")
+        if self._has_attributes:
+            for name, item in _attributes(value, info).items():
+                if not _is_opaque(item) and not self._is_recomputed(value, restored, name):
+                    raise Unencodable(_ATTRIBUTE, f".{name}")
+
+    def _is_recomputed(self, value: Any, restored: Any, name: str) -> bool:
+        """Report whether the constructor alone restores an attribute without a loss."""
+        try:
+            self.compare(getattr(value, name, None), getattr(restored, name, None), ANY)
+        except Unencodable:
+            return is_untouched(value, name)
+        return True
 
     def _compare_fields(self, value: Any, restored: Any, info: _Class) -> None:
         others, hints = _fields(restored, info), option_of(type(restored)).fields()
         for name, item in _fields(value, info).items():
+            if name in info.computed:
+                continue
             if name not in others:
                 raise Unencodable(_CHANGED, f".{name}")
             self._inner(item, others[name], hints.get(name, ANY), ".{}", name)
@@ -246,16 +264,21 @@ class _Comparison:
             fields.setdefault(field.alias, fields.get(name))
         for key, item in value.items():
             if key not in fields:
-                raise _UnknownKey(
-                    f"the dict would be loaded as {type(restored).__name__}, which lacks this "
-                    "field; add the field, or remove the key",
-                    f"[{key!r}]",
-                )
+                raise _unknown_key(type(restored).__name__, key)
             self._inner(item, fields[key], ANY, "[{!r}]", key)
 
 
+def _unknown_key(kind: str, key: Any) -> Unencodable:
+    return _Dropped(
+        f"the dict would be loaded as {kind}, which lacks this field; "
+        "add the field, or remove the key",
+        f"[{key!r}]",
+    )
+
+
 def _other_class(value: Any, restored: Any) -> Unencodable:
-    return Unencodable(
+    is_subclass = _class_of(type(restored)) and isinstance(value, type(restored))
+    return (_Dropped if is_subclass else Unencodable)(
         f"{type(value).__name__} would be loaded as {type(restored).__name__}; name each class "
         "in the type of the field, and give classes with the same JSON a Literal field"
     )
@@ -348,8 +371,7 @@ def _check_data(value: Any, hint: Hint, model: Any, path: tuple[Any, ...]) -> No
     elif isinstance(value, (*_SEQUENCES, *_SETS)):
         parts = enumerate(value)
     else:
-        is_masked = model and _is_secret(value) and _revealed(value) != str(value)
-        if is_masked and str(value) in _texts(_find(model(), path, is_exact=False)):
+        if _is_secret(value) and _is_masked(value, model, path):
             raise Unencodable(_MASKED)
         return
     for key, item in parts:
@@ -359,6 +381,15 @@ def _check_data(value: Any, hint: Hint, model: Any, path: tuple[Any, ...]) -> No
             except Unencodable as error:
                 error.path.append(step.format(key))
                 raise
+
+
+def _is_masked(secret: Any, model: Any, path: tuple[Any, ...]) -> bool:
+    """Report whether the JSON lacks a secret. Only the serializer of a model can reveal it."""
+    if model is None:
+        return not isinstance(secret, str)
+    masks = {str(secret), _ASTERISKS} - {""}
+    texts = _texts(_find(model(), path, is_exact=False))
+    return _revealed(secret) != str(secret) and not masks.isdisjoint(texts)
 
 
 def _is_base(base: Any, cls: type, hint: Hint) -> bool:

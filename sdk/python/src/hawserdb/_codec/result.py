@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+from collections.abc import Callable
 from typing import Any
 
 from . import loss as _loss
@@ -21,16 +22,31 @@ PACKED_KEYS = {PACKED, PACKED + "_types"}
 
 
 def encode(result: Any) -> bytes | None:
-    """Encode a result as JSON, or return None.
+    """Encode a result as JSON, or return None if its type is not supported.
 
-    This function never raises, because the call has already happened.
+    Raise Unencodable if the JSON would lack a secret or other data. There is no other error,
+    because the call has already happened.
     """
     with contextlib.suppress(Exception):
         data, kind = _state.encode(result)
         _loss.check_data(result)
         if kind == _state.JSON and not _is_packed(json.loads(data)):
             return data
-    return _pack(result, exact=False)
+    packed = _pack(result, exact=False)
+    if packed is None and (loss := _loss_of(lambda: _loss.check_data(result))):
+        raise loss
+    return packed
+
+
+def _loss_of(check: Callable[[], None]) -> Unencodable | None:
+    """Return the loss that a check finds."""
+    try:
+        check()
+    except Unencodable as loss:
+        return loss
+    except Exception:  # also those of the value's own code
+        return None
+    return None
 
 
 def _pack(result: Any, *, exact: bool) -> bytes | None:
@@ -48,30 +64,25 @@ def encode_as(result: Any, as_: Any, max_size: int) -> bytes | None:
     """Return what encode returns, with the types if ``as_`` would restore another value.
 
     That is the case for an instance of a subclass, or a field with the type Any that holds a date.
-    Return None if neither form restores the result.
+    Raise Unencodable if neither form restores the result.
     """
     data = encode(result)
     if as_ is None or data is None:
         return data
-    is_lost = False
+    loss = None
     with contextlib.suppress(Exception):  # a mismatch is reported after it has been recorded
         restored = convert(decode(data), as_)
-        is_lost = _is_lost(result, restored, as_)
-        if not is_lost and restored == result:
+        # The responses of API clients have private attributes that no program needs.
+        loss = _loss_of(lambda: _loss.compare(result, restored, Hint(as_), has_attributes=False))
+        if not loss and restored == result:
             return data
     packed = _pack(result, exact=True)
-    if packed and not json.loads(packed)[PACKED + "_types"]:
+    if packed is None:
+        if loss:
+            raise loss
         return data
-    return packed if packed and len(packed) <= max_size else None if is_lost else data
-
-
-def _is_lost(result: Any, restored: Any, as_: Any) -> bool:
-    try:
-        # The responses of API clients have private attributes that no program needs.
-        _loss.compare(result, restored, Hint(as_), has_attributes=False)
-    except Unencodable:
-        return True
-    return False
+    has_types = bool(json.loads(packed)[PACKED + "_types"])
+    return packed if has_types and (loss or len(packed) <= max_size) else data
 
 
 def decode(data: bytes, *, strict: bool = True) -> Any:

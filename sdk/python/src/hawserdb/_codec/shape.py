@@ -17,6 +17,7 @@ import typing
 from typing import Any
 
 from . import plain as _plain
+from .computed import has_own_constructor
 from .hints import Hint, Option, validate
 from .per_class import per_class
 
@@ -183,14 +184,11 @@ def _is_simple_dataclass(cls: Any) -> bool:
     """Report whether the constructor of a class only assigns its fields."""
     if not (isinstance(cls, type) and _plain.is_record(cls)) or hasattr(cls, "__pydantic_fields__"):
         return False
-    code = getattr(typing.cast("Any", cls).__init__, "__code__", None)
-    is_generated = code is not None and code.co_qualname.startswith("__create_fn__")
     setter = next(base for base in cls.__mro__ if "__setattr__" in vars(base))
     is_frozen = getattr(getattr(setter, "__dataclass_params__", None), "frozen", False)
     return (
-        is_generated
+        not has_own_constructor(cls)
         and (setter is object or is_frozen)
-        and not hasattr(cls, "__post_init__")
         and not any(
             hasattr(getattr(cls, field.name, None), "__set__") and "__slots__" not in vars(cls)
             for field in dataclasses.fields(cls)

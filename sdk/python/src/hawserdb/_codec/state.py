@@ -30,9 +30,9 @@ def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
     except Unencodable as error:
         raise Invalid(error.describe(what)) from None
     except RecursionError:
-        raise Invalid("the state is nested too deeply") from None
+        raise Invalid(f"{what} is nested too deeply") from None
     except ValueError as cause:  # an integer that exceeds Python's limit on digits
-        raise Invalid(f"the state is not JSON serializable: {cause}") from None
+        raise Invalid(f"{what} is not JSON serializable: {cause}") from None
 
 
 def encode_state(state: Any, kind: Any = None) -> tuple[bytes, str]:

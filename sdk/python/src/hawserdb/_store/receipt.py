@@ -36,7 +36,8 @@ class Stage(enum.IntEnum):
 class Receipt:
     """One effect, begun with ``nonce``.
 
-    ``data`` is the result as JSON, and ``value`` holds a result that has no JSON form.
+    ``data`` is the result as JSON, and ``value`` holds a result that has no JSON form. ``refusal``
+    explains why a result is neither stored nor returned.
     """
 
     stage: Stage = Stage.NOTHING
@@ -44,6 +45,7 @@ class Receipt:
     failed: str = ""
     data: bytes | None = None
     value: Any = None
+    refusal: str = ""
 
     @property
     def size(self) -> int:
