@@ -3,7 +3,7 @@
 
 """Hawser keeps the state of agents when processes, machines and networks fail."""
 
-from . import effect, question, transient  # noqa: F401 - released attributes of the package
+from ._base.public import import_published
 from .agent import Agent, Owned
 from .aio import (
     AsyncAgent,
@@ -114,3 +114,5 @@ __all__ = [
     "probe",
     "serve_probes",
 ]
+
+import_published()
