@@ -19,7 +19,7 @@ cd "$(dirname "$0")/../sdk"
 export PYTHONPATH=src
 unset PYTHONDONTWRITEBYTECODE # the tests start hundreds of processes that import the package
 source ../scripts/lib/python.sh
-sdk=$PWD cache=$1 tools=
+sdk=$PWD cache=$1 tools= python=$project_python
 
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
@@ -30,11 +30,11 @@ source ../scripts/lib/aged.sh
 use_python() { # installs the frameworks for Python, once
 	[ -z "$tools" ] || return 0
 	if [ -n "${NEWEST:-}" ]; then
-		sed 's/==.*//' python/tests/frameworks/requirements.txt >"$built/newest.txt"
-		tools=$(install_environment "$built" "$project_python" python/requirements-dev.txt "$built/newest.txt")
+		sed 's/==[^ ]*//' python/tests/frameworks/requirements.txt >"$built/newest.txt"
+		tools=$(install_environment "$built" "$python" python/requirements-dev.txt "$built/newest.txt")
 		"$tools/bin/python" -m pip freeze
 	else
-		tools=$(environment "$cache" "$project_python" python/requirements-dev.txt python/tests/frameworks/requirements.txt)
+		tools=$(environment "$cache" "$python" python/requirements-dev.txt python/tests/frameworks/requirements.txt)
 	fi
 	export HAWSER_PYTHON="$tools/bin/python"
 }
@@ -45,12 +45,13 @@ pytest() { # ARGUMENTS
 		{ [ $? = 5 ] && [ "${MARKER:-}" = full ]; } # pytest's code 5 means that no test has the marker
 }
 
-test_adapters() {
-	pytest tests/frameworks --ignore-glob 'tests/frameworks/test_server_*.py'
+test_adapters() { # with the newest Python, for which only the server lacks a library
+	local python=$newest_python tools= HAWSER_PYTHON
+	pytest tests/frameworks --ignore-glob 'tests/frameworks/test_server_*.py' --ignore tests/frameworks/test_private_names.py
 }
 
 test_server() {
-	pytest $(cd python && ls tests/frameworks/test_server_*.py | grep -v test_server_sdk_suite.py)
+	pytest tests/frameworks/test_private_names.py $(cd python && ls tests/frameworks/test_server_*.py | grep -v test_server_sdk_suite.py)
 }
 
 test_sdk() {
