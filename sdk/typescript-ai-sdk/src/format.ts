@@ -18,7 +18,7 @@ export type Approval = Extract<UIMessageChunk, { type: "tool-approval-response" 
 export interface MessageInput {
   type: "message";
   message: UIMessage;
-  /** Whether a new answer replaces the message's failed answer. Workers before 0.6.0 refuse such a message as a duplicate. */
+  /** Whether a new answer replaces the message's failed answer. */
   regenerates?: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface Piece {
   request: string;
   /** The agent's version when the chunk was streamed. */
   base: number;
-  /** The number of the request's chunks in that version. Workers of 0.4.0 omit it. */
+  /** The number of the request's chunks in that version. Old pieces lack it. */
   saved?: number;
   json: string;
   /** Whether the next piece continues the chunk. */

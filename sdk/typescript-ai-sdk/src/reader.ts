@@ -20,7 +20,7 @@ import {
 import { Page } from "./page.js";
 
 const pollInterval = 1000; // ms without output after which a reader checks the chat's versions
-const maxAbsences = 3; // polls without a trace of a request; a worker of 0.4.0 leaves its trace only in the stream
+const maxAbsences = 3; // polls without a trace of a request, after which it counts as dropped
 
 /** A request that waits in the inbox, with the number of its message. */
 export type Queued = Input & Ticket & { number: number };

@@ -194,12 +194,22 @@ test("a header keeps its text in a request with a string body", async () => {
   assert.equal(JSON.parse(new TextDecoder().decode(answer.body)).schema, "é");
 });
 
-test("a header that the caller has encoded is not encoded again", async () => {
+test("a header keeps its text, also one that looks like the bytes of UTF-8", async () => {
   const agent = hawser.agent("encoded");
-  for (const text of ["é", "日本"]) {
-    const schema = Buffer.from(text).toString("latin1");
-    assert.equal((await agent.save(1, { schema })).schema, text);
+  for (const schema of ["é", "日本", "Ã©"]) {
+    assert.equal((await agent.save(1, { schema })).schema, schema);
   }
+});
+
+test("a request that a node does not know asks for an upgrade, unlike another invalid request", async () => {
+  const query = { namespace: undefined };
+  const message = /upgrade all nodes before their clients/;
+  await assert.rejects(hawser.call("POST", "later", { query }), { code: "unimplemented", message });
+  for (const call of [{ query: { later: 1 } }, { query, headers: { "Hawser-Later": "1" } }, { query, body: '{"later": 1}' }]) {
+    await assert.rejects(hawser.call("POST", "renew", call), { code: "invalid", message });
+  }
+  const invalid = hawser.call("POST", "renew", { query, body: '{"leases": 1}' });
+  await assert.rejects(invalid, { code: "invalid", message: /^(?!.*upgrade)/ });
 });
 
 test("saves replace, keep and remove tags, and lists find them", async () => {

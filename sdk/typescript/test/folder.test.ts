@@ -119,7 +119,7 @@ test("errors name the cause, and the program is found in the npm package", async
   process.env.HAWSER_BINARY = "/nonexistent/hawser";
   await assert.rejects(load(), { code: "invalid", message: /cannot run the hawser program.*install the packages/ });
   process.env.HAWSER_BINARY = "false";
-  await assert.rejects(load(), { code: "invalid", message: /needs hawser 0.3.0 or later/ });
+  await assert.rejects(load(), { code: "invalid", message: /install the hawser program/ });
   writeFileSync(join(bin, "hawser"), "");
   writeFileSync(join(bin, "../package.json"), "{}");
   process.chdir(folder);

@@ -155,7 +155,7 @@ function saveWithoutPlace(recipient: string, firstCode: string): Promise<void> {
   const slot = { beginSaveWait: () => undefined, beginWait: () => assert.fail("there is no place"), hasFreeSlot: () => false };
   const attempt = async () => {
     const code = codes.shift();
-    if (code) throw new HawserError({ code, retry: "backoff", reason_code: "inbox_full" });
+    if (code) throw new HawserError({ code, retry: "backoff", reason_code: "inbox_full", agent: recipient });
   };
   return new FullInboxes("crew", unlimited, () => {}).save({ own, slot, recipients: [recipient], attempt });
 }
@@ -185,7 +185,7 @@ test("saves that wait for one inbox share their retries, and all follow when it 
   const attempt = async () => {
     if (!isFull) return void saved++;
     refused++;
-    throw new HawserError({ code: "overloaded", retry: "backoff", reason_code: "inbox_full" });
+    throw new HawserError({ code: "overloaded", retry: "backoff", reason_code: "inbox_full", agent: "crew/hub" });
   };
   const advance = async (ms: number) => {
     for (let passed = 0; passed <= ms; passed += 100) {
@@ -211,21 +211,15 @@ test("a save does not wait for the agent's own inbox", async () => {
 });
 
 /** Starts a save of crew/a that is always refused. `settle` lets virtual time pass, and returns the save's error, if any. */
-function startRefused(
-  t: TestContext,
-  recipients: string[],
-  code: string,
-  beginSaveWait: Slot["beginSaveWait"],
-  timeLeft = unlimited,
-) {
+function startRefused(t: TestContext, agent: string, code: string, beginSaveWait: Slot["beginSaveWait"], timeLeft = unlimited) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   let time = 0;
   t.mock.method(performance, "now", () => time);
   const own = { name: "crew/a", check: () => {} } as Owned;
-  const attempt = () => Promise.reject(new HawserError({ code, retry: "backoff", reason_code: "inbox_full" }));
+  const attempt = () => Promise.reject(new HawserError({ code, retry: "backoff", reason_code: "inbox_full", agent }));
   let failure: unknown;
   new FullInboxes("crew", timeLeft, () => {})
-    .save({ own, slot: { beginSaveWait } as Slot, recipients, attempt })
+    .save({ own, slot: { beginSaveWait } as Slot, recipients: [agent], attempt })
     .catch((error) => {
       failure = error;
     });
@@ -242,21 +236,20 @@ function startRefused(
 const somePlace = () => () => {};
 
 test("a waiting save gives up shortly before the grace period ends", async (t) => {
-  const settle = startRefused(t, ["sink"], "overloaded", somePlace, () => 30_000 - performance.now());
+  const settle = startRefused(t, "sink", "overloaded", somePlace, () => 30_000 - performance.now());
   assert.equal(await settle(28_000), undefined);
   assert.ok((await settle(1500)) instanceof InboxStillFull);
 });
 
 const noPlace = () => undefined;
 
-for (const [title, recipients, code, place, fails] of [
-  ["a save that keeps its slot fails after two minutes", ["sink"], "overloaded", noPlace, true],
-  ["a save that may wait for its own inbox fails after two minutes", ["crew/a", "sink"], "overloaded", somePlace, true],
-  ["a save that has freed its slot waits for longer", ["sink"], "overloaded", somePlace, false],
-  ["a save that may have been executed waits for longer", ["sink"], "outcome_unknown", noPlace, false],
+for (const [title, code, place, fails] of [
+  ["a save that keeps its slot fails after two minutes", "overloaded", noPlace, true],
+  ["a save that has freed its slot waits for longer", "overloaded", somePlace, false],
+  ["a save that may have been executed waits for longer", "outcome_unknown", noPlace, false],
 ] as const) {
   test(title, async (t) => {
-    const settle = startRefused(t, [...recipients], code, place);
+    const settle = startRefused(t, "sink", code, place);
     assert.equal(await settle(119_000), undefined);
     const failure = await settle(2000);
     if (!fails) return assert.equal(failure, undefined);
@@ -278,7 +271,7 @@ for (const [recipient, code, expected] of [
 ] as const) {
   test(`an overdue save to ${recipient} after ${code} asks for ${expected ? "an" : "no"} extra place`, async (t) => {
     const beginSaveWait = t.mock.fn((_mayExceed: boolean) => undefined);
-    await startRefused(t, [recipient], code, beginSaveWait)(5000);
+    await startRefused(t, recipient, code, beginSaveWait)(5000);
     assert.equal(beginSaveWait.mock.calls.at(-1)?.arguments[0], expected);
   });
 }

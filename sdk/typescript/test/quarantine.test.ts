@@ -36,7 +36,7 @@ test("run ends with the command that lifts a quarantine", async () => {
   }
 });
 
-test("the record decides about a quarantine if an older node has granted the claim", async () => {
+test("the record decides about a quarantine if the grant contains no answer", async () => {
   const hold = new Hold("older", ttl);
   await checkQuarantine(hawser, hold);
   await setQuarantine("PUT", "older");

@@ -26,7 +26,7 @@ const maxSent = 5000; // bytes of a save that adds a reply
 const reply = () => ({ text: random.hex(1300) });
 const chatOf = (count: number): Chat => ({ steps: 8, messages: Array.from({ length: count }, reply) });
 const start = chatOf(0);
-const oldNode = { code: "invalid", retry: "never", detail: "unknown field" };
+const keyframeNeeded = { code: "keyframe_needed", retry: "never" };
 
 /** Returns a client that treats the node as remote, and the relay between them. */
 async function connect(t: TestContext, timeout = 120_000): Promise<{ db: Hawser; relay: Relay }> {
@@ -149,45 +149,29 @@ async function appender(db: Hawser, name: string) {
   };
 }
 
-test("a client sends whole states for a minute after an older node has refused a delta", async (t) => {
-  const { db, relay } = await connect(t);
-  const append = await appender(db, "old");
-  relay.faults = [oldNode];
-  await append();
-  await append();
-  const now = performance.now.bind(performance);
-  t.mock.method(performance, "now", () => now() + 60_000);
-  await append();
-  assert.deepEqual(formsOf(relay), ["delta", "whole", "whole", "delta"]);
-  const [delta, whole] = savesOf(relay);
-  assert.equal(whole?.["idempotency-key"], delta?.["idempotency-key"]);
-});
-
 test("neither an invalid save nor a lost base ends the deltas", async (t) => {
   const { db, relay } = await connect(t);
   const append = await appender(db, "refused");
-  relay.faults = [{ code: "keyframe_needed", retry: "never" }];
+  relay.faults = [keyframeNeeded];
   await append();
   await assert.rejects(append({ "": "no name" }), { code: "invalid" });
   await append();
   const [afterInvalid] = savesOf(relay).slice(-1);
-  assert.deepEqual(formsOf(relay).slice(0, -1), ["delta", "whole", "delta", "whole"]);
+  assert.deepEqual(formsOf(relay).slice(0, -1), ["delta", "whole", "delta"]);
   assert.ok(Number(afterInvalid?.["content-length"]) < 2 * maxSent); // it has two replies
 });
 
-for (const refusal of [oldNode, { code: "keyframe_needed", retry: "never" }]) {
-  test(`a delta whose response is lost executes once if its retry gets ${refusal.code}`, async (t) => {
-    const { db, relay } = await connect(t);
-    const name = `lost/${refusal.code}`;
-    const append = await appender(db, name);
-    relay.faults = ["lose", refusal];
-    const { version } = await append();
-    assert.deepEqual(formsOf(relay), ["delta", "delta", "whole"]);
-    assert.equal(savesOf(relay).at(-1)?.["hawser-attempt"], "2");
-    assert.equal((await hawser.agent(name).show()).head, version);
-    assert.equal((await hawser.agent(name).inbox(0, 0)).length, 1);
-  });
-}
+test("a delta whose response is lost executes once if its retry needs the whole state", async (t) => {
+  const { db, relay } = await connect(t);
+  const name = "lost";
+  const append = await appender(db, name);
+  relay.faults = ["lose", keyframeNeeded];
+  const { version } = await append();
+  assert.deepEqual(formsOf(relay), ["delta", "delta", "whole"]);
+  assert.equal(savesOf(relay).at(-1)?.["hawser-attempt"], "2");
+  assert.equal((await hawser.agent(name).show()).head, version);
+  assert.equal((await hawser.agent(name).inbox(0, 0)).length, 1);
+});
 
 test("the outcome of a delta stays unknown if the whole state reaches no node", async (t) => {
   const { db, relay } = await connect(t);
@@ -195,7 +179,7 @@ test("the outcome of a delta stays unknown if the whole state reaches no node", 
   const now = performance.now.bind(performance);
   let offset = 0;
   t.mock.method(performance, "now", () => now() + offset);
-  relay.faults = ["lose", oldNode];
+  relay.faults = ["lose", keyframeNeeded];
   relay.intercept = () => {
     offset += 3_600_000; // ends the call's timeout
     return { code: "unavailable", retry: "backoff" };

@@ -181,16 +181,16 @@ test("a stop waits for the running step, up to the grace", async () => {
   }
 });
 
-test("an old cluster is reported once, and a refusal or a bad argument ends serve", async () => {
+test("a full cluster is reported once, and a refusal or a bad argument ends serve", async () => {
   await using relay = await relayTo(hawser.url);
-  const old = { code: "unimplemented", retry: "never" };
-  relay.faults.push(old, old, { code: "permission_denied", retry: "never" });
+  const full = { code: "storage_full", retry: "never" };
+  relay.faults.push(full, full, { code: "permission_denied", retry: "never" });
   const logged: string[] = [];
   await assert.rejects(new Hawser(relay.url).serve("old", collect, { start: [], log: (line) => logged.push(line) }), {
     code: "permission_denied",
   });
   assert.equal(logged.length, 1);
-  assert.match(logged.join(), /upgrade all nodes/);
+  assert.match(logged.join(), /storage_full/);
   for (const bad of [{ concurrency: 0 }, { ttl: 0 }, { stepLimit: 0 }, { grace: -1 }]) {
     await assert.rejects(hawser.serve("chat", collect, { start: [], ...bad }), { code: "invalid" });
   }

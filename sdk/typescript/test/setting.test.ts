@@ -49,7 +49,10 @@ function assertRefused(options: HawserOptions, cause = ""): void {
   assert.throws(
     () => new Hawser(options),
     (error) =>
-      error instanceof HawserError && error.code === "invalid" && error.message.includes(cause) && !shown(error).includes("SECRET"),
+      error instanceof HawserError &&
+      error.code === "invalid" &&
+      error.message.includes(cause) &&
+      !shown(error).includes("SECRET"),
   );
 }
 

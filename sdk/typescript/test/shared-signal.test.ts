@@ -8,8 +8,8 @@ import { startServer } from "../src/testing.js";
 import { useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
 
-// Node.js 20 warns of a leak if a signal has more than 10 listeners.
-test("calls of run and serve add no listeners to the signal that they share", async (t) => {
+// Adding a listener takes time in proportion to the listeners that a signal has.
+test("calls of run add no listeners to the signal that they share", async (t) => {
   useLongLeases();
   const hawser = await startServer();
   t.after(() => hawser.stop());
@@ -21,7 +21,6 @@ test("calls of run and serve add no listeners to the signal that they share", as
   for (let i = 0; i < 100; i++) {
     calls.push(hawser.run(`run/${i}`, (turn) => Promise.all([turn.receive(), waiting++]).then(() => {}), options));
   }
-  for (let i = 0; i < 12; i++) calls.push(hawser.serve(`served${i}`, () => {}, options));
   await until(() => {
     maxListeners = Math.max(maxListeners, getEventListeners(stop.signal, "abort").length);
     return waiting === 100;

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { done, type Turn } from "../src/index.js";
+import { done, type Recorded, type ServeTurn, type Turn } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { useLongLeases } from "./leases.js";
 
@@ -39,6 +39,29 @@ test("a Date in a state has the type string, unless parse restores it", async ()
   await hawser.serve("served", (turn) => void (turn.state.due satisfies string), { start, signal: AbortSignal.abort() });
   const generic = <S>(start: S): Promise<S> => hawser.run("generic", (_: Turn<S>) => done, { start });
   assert.equal(await generic(7), 7);
+});
+
+test("a step that declares a Date in its state compiles only with parse", async () => {
+  type State = { due: Date };
+  const start: State = { due: new Date(0) };
+  const signal = AbortSignal.abort();
+  const step = (_: Turn<State>): typeof done => done;
+  const served = (_: ServeTurn<State>) => {};
+  // @ts-expect-error The step would get a string.
+  await hawser.run("declared", step, { start });
+  // @ts-expect-error The same with a type argument.
+  await hawser.run<State>("declared", (turn) => (turn.state.due satisfies Date) && done, { start });
+  // @ts-expect-error The step would get a string.
+  await hawser.serve("declared", served, { start, signal });
+
+  const parse = (state: unknown): State => ({ due: new Date((state as Recorded<State>).due) });
+  assert.deepEqual((await hawser.run("declared", step, { start, parse })).due satisfies Date, start.due);
+  await hawser.serve("declared", served, { start, parse, signal });
+  const stored = await hawser.run("declared", (_: Turn<Recorded<State>>) => done, { start });
+  assert.equal(stored.due satisfies string, start.due.toISOString());
+  await hawser.serve("declared", (_: ServeTurn<Recorded<State>>) => {}, { start, signal });
+  const generic = <S extends object>(start: S) => hawser.serve("generic", (_: ServeTurn<S>) => {}, { start, signal });
+  await generic({});
 });
 
 test("a reader gets the state of the next step", async () => {

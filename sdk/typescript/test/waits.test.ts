@@ -94,7 +94,6 @@ test("parse gets the recorded form of a result, in the first call and in a repla
     const receipt = await agent.effect("pay", call, { parse: ({ at }) => new Receipt(new Date(at satisfies string)) });
     assert.equal(receipt.year(), 1970);
   }
-  assert.deepEqual(await agent.effect("pay", (): Receipt => assert.fail()), { at: "1970-01-01T00:00:00.000Z" });
   await assert.rejects(
     agent.effect("pay", () => 0, { parse: () => assert.fail("no receipt") }),
     /was executed.*no receipt/,
@@ -104,6 +103,9 @@ test("parse gets the recorded form of a result, in the first call and in a repla
   true satisfies Equal<Recorded<{ receipts: Receipt[]; tags: Set<Date> }>, { receipts: { at: string }[]; tags: Set<string> }>;
   true satisfies Equal<IfChanged<{ list: Receipt[] }> | IfChanged<Date | undefined>, []>;
   true satisfies Equal<IfChanged<Tree> | IfChanged<Map<string, Uint8Array>> | IfChanged<void>, [never]>;
+  const replayed = await agent.effect("pay", (): Receipt => assert.fail());
+  true satisfies Equal<typeof replayed, { at: string }>;
+  assert.deepEqual(replayed, { at: "1970-01-01T00:00:00.000Z" });
   const generic = <T>(value: T): Promise<T> => agent.effect("generic", () => value);
   assert.equal(await generic(7), 7);
 });

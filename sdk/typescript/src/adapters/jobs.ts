@@ -187,7 +187,7 @@ export class Jobs<T> {
   /**
    * Calls `offer` for each job that is due and not locked, until the signal aborts. `offer` must
    * cause a call of `take`, in any process. `follow` survives cluster outages, and returns when all
-   * calls of `offer` have finished. It needs a cluster of 0.3.0 or later.
+   * calls of `offer` have finished.
    */
   async follow(offer: Offer<T>, signal: AbortSignal): Promise<void> {
     const { ttl = defaultTtl, concurrency = 100, topic, onError } = this.#options;

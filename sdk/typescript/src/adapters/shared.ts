@@ -45,8 +45,8 @@ export function segmentOf(text: string): string {
 
 /**
  * Returns the name under which an agent is saved. Nodes reject a new name that ends in a space, so
- * a trailing space becomes %20. The space is kept if an earlier release has already saved the agent
- * under that name. Python has the same rule.
+ * a trailing space becomes %20. The space is kept if an agent with that name already exists.
+ * Python has the same rule.
  */
 export async function savable(hawser: Hawser, name: string): Promise<string> {
   if (!name.endsWith(" ")) return name;

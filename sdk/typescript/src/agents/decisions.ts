@@ -130,8 +130,7 @@ class Decisions {
     if (decision.hasCaller) {
       await decision.change(end, signal);
     } else {
-      // Without its number, a node could wait for a later attempt, which needs this voter.
-      if (attempt.attempt && performance.now() >= this.#pollsUntil) {
+      if (performance.now() >= this.#pollsUntil) {
         const hasAnswer = await this.#waitAtNode(attempt, decision, end, signal);
         if (decision.isMade || (hasAnswer && performance.now() >= end)) return;
       }
@@ -152,8 +151,8 @@ class Decisions {
       return true;
     } catch (error) {
       if (!(error instanceof HawserError)) throw error;
-      const isRefused = hasCode(error, "invalid", "overloaded"); // an older node, or one with too many waits
-      if (isRefused) this.#pollsUntil = performance.now() + decisionTimes.pollPeriod;
+      // The node has too many waits.
+      if (hasCode(error, "overloaded")) this.#pollsUntil = performance.now() + decisionTimes.pollPeriod;
       return false;
     }
   }

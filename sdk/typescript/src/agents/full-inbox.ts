@@ -48,9 +48,7 @@ export interface ServedSave {
 interface Refusal {
   /** Whether an attempt may have been executed. */
   isUnknown: boolean;
-  /** The agents whose inbox may be the full one. A node before 0.9.0 does not name the recipient. */
-  agents: string[];
-  /** Their names as one text. */
+  /** The agent whose inbox is full. */
   recipient: string;
   /** Whether the recipient waits for a limit under which the sender counts. */
   holdsLimit?: boolean;
@@ -81,7 +79,7 @@ export class FullInboxes {
   async save(save: ServedSave): Promise<void> {
     // A save does not overtake those that wait, so it spares the nodes a request that they would probably refuse.
     const full = save.recipients.find((name) => name !== save.own.name && this.#queues.has(name));
-    let refusal = full === undefined ? await tryOnce(save) : refusalBy([full], false);
+    let refusal: Refusal | undefined = full === undefined ? await tryOnce(save) : { isUnknown: false, recipient: full };
     if (!refusal) return;
     const wait = new Wait(save, this.#prefix, this.#timeLeft);
     try {
@@ -123,20 +121,15 @@ export class FullInboxes {
 }
 
 /** Tries a save, and returns the refusal if an inbox is full. */
-async function tryOnce({ own, attempt, recipients }: ServedSave): Promise<Refusal | undefined> {
+async function tryOnce({ own, attempt }: ServedSave): Promise<Refusal | undefined> {
   try {
     await attempt();
     return undefined;
   } catch (error) {
     if (!(error instanceof HawserError) || error.reasonCode !== "inbox_full") throw error;
-    const agents = error.agent ? [error.agent] : [...new Set(recipients)];
-    if (agents.every((name) => name === own.name)) throw error; // only the agent's next step could drain this inbox
-    return { ...refusalBy(agents, error.code === "outcome_unknown"), holdsLimit: error.holdsLimit === true };
+    if (!error.agent || error.agent === own.name) throw error; // only the agent's next step could drain its inbox
+    return { isUnknown: error.code === "outcome_unknown", recipient: error.agent, holdsLimit: error.holdsLimit === true };
   }
-}
-
-function refusalBy(agents: string[], isUnknown: boolean): Refusal {
-  return { isUnknown, agents, recipient: agents.join(" or ") };
 }
 
 /**
@@ -250,20 +243,16 @@ class Wait {
     }
   }
 
-  /** Reports whether the recipient may be another agent that this worker serves. */
-  #isServed({ agents }: Refusal): boolean {
-    return agents.some((name) => name !== this.#save.own.name && `${normalize(name)}/`.startsWith(`${this.#prefix}/`));
+  /** Reports whether this worker serves the recipient. */
+  #isServed({ recipient }: Refusal): boolean {
+    return `${normalize(recipient)}/`.startsWith(`${this.#prefix}/`);
   }
 
-  /** Fails the step if the save has kept its slot for too long, or may have waited that long for its own inbox. */
-  #checkFutile({ agents, recipient }: Refusal, hasPlace: boolean): void {
-    if (performance.now() < this.#futileAt) return;
-    const blocksSlot = !hasPlace && !this.#isUnknown;
-    if (!blocksSlot && !agents.includes(this.#save.own.name)) return;
+  /** Fails the step if the save has kept its slot for too long. */
+  #checkFutile({ recipient }: Refusal, hasPlace: boolean): void {
+    if (performance.now() < this.#futileAt || hasPlace || this.#isUnknown) return;
     const detail = `the inbox of ${recipient} is still full after ${maxFutileWait / 1000} s; check that its messages are consumed`;
-    const problem = { detail, reason_code: "inbox_full" };
-    if (this.#isUnknown) throw new HawserError({ ...problem, code: "outcome_unknown", retry: "same-id" });
-    throw new HawserError({ ...problem, code: "overloaded", retry: "backoff" });
+    throw new HawserError({ code: "overloaded", reason_code: "inbox_full", retry: "backoff", detail });
   }
 
   /** Frees the slot if another handler may wait, and reports whether the slot is free. */

@@ -3,7 +3,6 @@
 
 // Finds the writes of a step that conflict with the commits during its waits.
 
-import { base64 } from "../base/bytes.js";
 import { HawserError } from "../base/errors.js";
 import { decodeJson, type Encoded, isJson } from "../codec/state.js";
 import { ChangedFields } from "./changed-fields.js";
@@ -127,4 +126,4 @@ function outward(path: string): string[] {
 }
 
 /** Decodes a state for `ChangedFields`. A binary state is a single field. */
-export const comparable = ({ data, type }: Encoded): unknown => (isJson(type) ? decodeJson(data) : base64(data));
+export const comparable = ({ data, type }: Encoded): unknown => (isJson(type) ? decodeJson(data) : data.toBase64());

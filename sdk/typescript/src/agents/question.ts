@@ -4,7 +4,7 @@
 // Questions between agents. Each question is sent once, even if another process repeats the step
 // that asks.
 
-import { base64, hex, join, sha256 } from "../base/bytes.js";
+import { join, sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { isFinished, labelHeader } from "../base/version.js";
 import { type Encoded, encode } from "../codec/state.js";
@@ -55,7 +55,7 @@ export class Questions {
     const { data } = encode(question);
     await this.#ensureVersion();
     const { lastSave } = own;
-    const [occurrence, free] = this.#occurrences.take(`${to}\n${base64(data)}`); // before the digest, to keep the order of calls
+    const [occurrence, free] = this.#occurrences.take(`${to}\n${data.toBase64()}`); // before the digest, to keep the order of calls
     let answer: Message | undefined;
     try {
       const what = await digest(`${own.name}\n${to}\n`, data);
@@ -113,8 +113,8 @@ export class Questions {
       await this.#send(to, body, session, { check: "true" });
     } catch (error) {
       if (hasCode(error, "message_gone")) await this.#send(to, body, session);
-      else if (hasCode(error, "refused")) throw error;
-      // After any other error, such as that of a node before 0.6.0, the caller checks again.
+      else if (hasCode(error, "refused", "invalid")) throw error;
+      // After any other error, the caller checks again.
     }
   }
 
@@ -177,7 +177,7 @@ export class Questions {
 }
 
 async function digest(text: string, data: Uint8Array = new Uint8Array()): Promise<string> {
-  return hex(await sha256(join([new TextEncoder().encode(text), data])));
+  return (await sha256(join([new TextEncoder().encode(text), data]))).toHex();
 }
 
 /**

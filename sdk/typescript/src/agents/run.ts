@@ -7,7 +7,7 @@ import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
 import { finished, isFinished, type Version } from "../base/version.js";
-import type { IfChanged } from "../codec/recorded.js";
+import type { IfChanged, Recorded } from "../codec/recorded.js";
 import { decodeState, isBlank, restore, verify } from "../codec/schema.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { UnknownFields } from "../codec/unknown.js";
@@ -20,7 +20,7 @@ import { answers, type Message } from "../store/message.js";
 import { poll, type UnknownEffect, unknownEffect } from "../store/resolution.js";
 import { TurnStream } from "../store/turn-stream.js";
 import { Gate } from "../tasks/gate.js";
-import { follow, sleep, unlessAborted } from "../tasks/waits.js";
+import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
 import { ChangedFields } from "./changed-fields.js";
@@ -259,13 +259,13 @@ export class Turn<S> {
    * counts as a hang only after 10 minutes or more.
    */
   effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
-  /**
-   * Makes a call whose result does not survive JSON.
-   *
-   * @deprecated The result has the type `Recorded<T>`, not `T`: a `Date` comes back as a string, and an instance
-   * without its methods. Pass `parse`, or return plain data.
-   */
-  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions, ...none: IfChanged<T>): Promise<T>;
+  /** Makes a call whose result changes in JSON: a `Date` comes back as a string, and an instance without its methods. */
+  effect<T>(
+    id: string,
+    call: (key: string) => Promise<T> | T,
+    options?: EffectOptions,
+    ...none: IfChanged<T>
+  ): Promise<Recorded<T>>;
   /** Makes a call whose result is plain data. */
   effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
   async effect(id: string, call: (key: string) => unknown, options?: AnyEffectOptions): Promise<unknown> {
@@ -386,8 +386,7 @@ export class Turn<S> {
     try {
       this.voter?.open(this.checkedState, this.#isOpening);
     } catch (error) {
-      // Before 0.8.0, `serve` ignored `prepare`, so a step could wait with a state that is not JSON.
-      // Such a wait allows no transaction.
+      // A served step may wait with a state that is not JSON. Such a wait allows no transaction.
       if (!this.isServed || !hasCode(error, "invalid")) throw error;
     }
     try {
@@ -543,7 +542,8 @@ export class Runner<S> {
   };
 
   async #run(): Promise<S> {
-    const signal = follow(this.options.signal);
+    // Many calls may share a signal, and adding a listener takes longer with each one that it has.
+    const signal = this.options.signal && AbortSignal.any([this.options.signal]);
     this.#stop = signal;
     const endBegin = await beginStart(this.#agent.db, signal);
     const before = await this.#begin().finally(endBegin);

@@ -3,7 +3,7 @@
 
 // Runs a step whenever an agent gets a message or reaches its wake time.
 
-import { hex, sha256 } from "../base/bytes.js";
+import { sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { isTransient, retryAfterMs } from "../base/transient.js";
@@ -15,7 +15,7 @@ import { Agent, type LoadOptions, Owned, type ReceiveOptions } from "../store/ag
 import type { Saving } from "../store/batch.js";
 import type { StoreConnection } from "../store/handle.js";
 import { answers, type Message } from "../store/message.js";
-import { follow, unlessAborted } from "../tasks/waits.js";
+import { unlessAborted } from "../tasks/waits.js";
 import { claimDue, type DueOptions, type Grant, type Slot } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
 import type { Conflicts } from "./conflicts.js";
@@ -90,8 +90,7 @@ const votesTopic = "hawser.votes";
 /** Serves the agents below a prefix until the signal aborts. */
 export async function serve<S>(db: StoreConnection, given: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
   const { concurrency = 100, ttl = 3000, grace = 30_000, stepLimit = 600_000 } = options;
-  const signal = follow(options.signal);
-  const { log = (message) => console.warn(`hawserdb: ${message}`) } = options;
+  const { signal, log = (message) => console.warn(`hawserdb: ${message}`) } = options;
   const prefix = checkedPrefix(given);
   if (typeof step !== "function") throw new TypeError("the step must be a function");
   if (options.check && typeof options.check !== "function") throw new TypeError("check must be a single function");
@@ -103,7 +102,7 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   encode(options.start);
   let logged = "";
   const onError = (error: unknown) => {
-    const isPassing = hasCode(error, "unimplemented", "storage_full", "busy", "lease_expired");
+    const isPassing = hasCode(error, "storage_full", "busy", "lease_expired");
     if (!(error instanceof HawserError) || (error.retry === "never" && !isPassing)) throw error;
     if (logged !== error.code) log(`cannot claim work under ${prefix}, retrying: ${error.message}`);
     logged = error.code;
@@ -203,7 +202,7 @@ class DueAgent extends Owned {
   override async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
     const { state, version, hold } = this.#grant;
     const isGranted = state && this.head === version.version && options.version === undefined && !options.labels;
-    if (!isGranted || hex(await sha256(state)) !== version.sha256) return super.read(options);
+    if (!isGranted || (await sha256(state)).toHex() !== version.sha256) return super.read(options);
     this.setBase(this.head, hold.seen, state, version.schema);
     return { data: state, type: version.content_type };
   }

@@ -6,18 +6,10 @@ import { builtin } from "./runtime.js";
 export type Bytes = Uint8Array<ArrayBuffer>;
 
 const nodeBuffer = builtin?.("node:buffer");
-const hexDigits = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-
-/** Returns bytes as hex digits. */
-export function hex(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += hexDigits[byte];
-  return text;
-}
 
 /** Returns `bytes` random bytes, hex-encoded. */
 export function random(bytes: number): string {
-  return hex(crypto.getRandomValues(new Uint8Array(bytes)));
+  return crypto.getRandomValues(new Uint8Array(bytes)).toHex();
 }
 
 /** Returns a string with one character for each byte. */
@@ -25,20 +17,6 @@ export function latin1(bytes: Uint8Array): string {
   let text = "";
   for (let i = 0; i < bytes.length; i += 8192) text += String.fromCharCode(...bytes.subarray(i, i + 8192));
   return text;
-}
-
-/** Returns bytes as base64. */
-export function base64(bytes: Uint8Array): string {
-  return btoa(latin1(bytes));
-}
-
-/** Decodes base64. */
-export function fromBase64(text: string): Bytes {
-  const characters = atob(text);
-  const bytes = new Uint8Array(characters.length);
-  // Uint8Array.from with a callback takes twenty times as long, and a served agent's state arrives in base64.
-  for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
-  return bytes;
 }
 
 /** Returns the length of the whole chunks with which both arrays begin, or 0 if the runtime cannot compare them quickly. */

@@ -1,6 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
+import { mayNeedUpgrade, upgradeAdvice } from "./old-node.js";
 import type { Version } from "./version.js";
 
 /**
@@ -77,7 +78,7 @@ export class HawserError extends Error {
   /** @internal */
   constructor(problem: Problem, options?: ErrorOptions) {
     const detail = problem.detail ?? problem.title ?? problem.code;
-    const next = advice[problem.code];
+    const next = mayNeedUpgrade(problem.code, problem.reason_code, detail) ? upgradeAdvice : advice[problem.code];
     super(next ? `${detail}. ${next}` : detail, options);
     this.code = problem.code;
     this.retry = problem.retry;

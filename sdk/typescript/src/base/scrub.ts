@@ -36,5 +36,5 @@ export function scrub(given: string): string {
   }
   text = text.slice(0, 2 * maxText);
   for (const pattern of secrets) text = text.replace(pattern, `$1${hidden}`);
-  return text.slice(0, maxText);
+  return text.slice(0, maxText).toWellFormed(); // a node rejects a whole renewal for one lone surrogate
 }

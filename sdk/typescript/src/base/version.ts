@@ -119,7 +119,7 @@ export function labelQuery(labels: Record<string, string> = {}): string[] {
   return Object.entries(labels).map((label) => label.join("="));
 }
 
-/** @internal Returns the query of a filter. Only a key with "=" needs the parameter that older nodes reject. */
+/** @internal Returns the query of a filter. Only a key with "=" needs the encoded form. */
 export function labelFilter(labels: Record<string, string> = {}): { label: string[]; encoded_label: string[] } {
   const all = Object.entries(labels);
   return {

@@ -20,7 +20,7 @@ import { variable } from "../base/runtime.js";
 import { parseAddresses } from "../base/setting.js";
 import { checkedTags, type TagOptions, tagQuery } from "../base/tags.js";
 import type { AgentInfo, Version, VersionRef } from "../base/version.js";
-import type { IfChanged, Recorded } from "../codec/recorded.js";
+import type { IfChanged, ParseIfChanged, Recorded } from "../codec/recorded.js";
 import { encode, json } from "../codec/state.js";
 import { hold, LeaseKeeper, type Lock, type LockOptions } from "../leases/lease.js";
 import { Agent, type ReceiveOptions } from "../store/agent.js";
@@ -337,15 +337,8 @@ export class Hawser {
     options: Omit<RunOptions<NoInfer<Recorded<S>>>, "start"> & { start: S },
     ...none: IfChanged<S>
   ): Promise<Recorded<S>>;
-  /**
-   * Runs steps that declare a type which does not survive JSON.
-   *
-   * @deprecated The state has the type `Recorded<S>`, not `S`: a `Date` comes back as a string. Pass `parse`, or declare
-   * the state as `Recorded<S>`.
-   */
-  run<S>(name: string, step: Step<S>, options: RunOptions<S>, ...none: IfChanged<S>): Promise<S>;
-  /** Runs steps whose state is plain data. */
-  run<S>(name: string, step: Step<S>, options: RunOptions<S>): Promise<S>;
+  /** Runs steps whose state is plain data. For any other state, pass `parse`, or declare it as `Recorded<S>`. */
+  run<S>(name: string, step: Step<S>, options: RunOptions<S> & ParseIfChanged<S>): Promise<S>;
   async run<S>(name: string, step: Step<S>, options: RunOptions<S>): Promise<S> {
     return new Runner(this.agent(name), step, options).run();
   }
@@ -364,15 +357,8 @@ export class Hawser {
     options: Omit<ServeOptions<NoInfer<Recorded<S>>>, "start"> & { start: S },
     ...none: IfChanged<S>
   ): Promise<void>;
-  /**
-   * Runs steps that declare a type which does not survive JSON.
-   *
-   * @deprecated The state has the type `Recorded<S>`, not `S`: a `Date` comes back as a string. Pass `parse`, or declare
-   * the state as `Recorded<S>`.
-   */
-  serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S>, ...none: IfChanged<S>): Promise<void>;
-  /** Runs steps whose state is plain data. */
-  serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void>;
+  /** Runs steps whose state is plain data. For any other state, pass `parse`, or declare it as `Recorded<S>`. */
+  serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S> & ParseIfChanged<S>): Promise<void>;
   async serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
     return serve(this, prefix, step, options);
   }

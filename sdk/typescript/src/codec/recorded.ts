@@ -49,3 +49,10 @@ export type Changes<T, Depth extends unknown[] = []> = 0 extends 1 & T
  * A rest parameter type that makes an overload match only if a round trip through JSON changes T.
  */
 export type IfChanged<T> = true extends Changes<T> ? [] : [never];
+
+/**
+ * Requires the option `parse` if a round trip through JSON changes T. A type parameter needs no `parse`: the compiler takes
+ * an unresolved condition for its branch that is not `any`.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: no other type lets a type parameter pass
+export type ParseIfChanged<T> = [true extends Changes<T> ? any : never] extends [never] ? unknown : { parse: unknown };

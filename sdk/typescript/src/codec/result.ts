@@ -5,7 +5,6 @@
 // a list of its types, in the Python package's format: each entry has a path and a kind, inner
 // values first.
 
-import { base64, fromBase64 } from "../base/bytes.js";
 import { decodeJson, parse, stringify } from "./state.js";
 
 type Path = (string | number)[];
@@ -112,7 +111,7 @@ function write(value: unknown, path: Path, types: Types, above: Set<unknown>): u
 function split(value: unknown): [data: unknown, kind?: string] {
   if (typeof value === "string" && !value.isWellFormed()) return [JSON.stringify(value).slice(1, -1), "str"];
   if (typeof value === "number" && !Number.isFinite(value)) return [String(value), "float"];
-  if (value instanceof Uint8Array) return [base64(value), "bytes"];
+  if (value instanceof Uint8Array) return [value.toBase64(), "bytes"];
   if (value instanceof Set) return [[...value], "set"];
   if (value instanceof Map) return [[...value], "dict"];
   const { toJSON } = (value ?? {}) as { toJSON?: unknown };
@@ -126,7 +125,7 @@ function read(data: unknown, kind: string): unknown {
     case "float":
       return Number(String(data).replace(/inf$/, "Infinity"));
     case "bytes":
-      return fromBase64(data as string);
+      return Uint8Array.fromBase64(data as string);
     case "set":
       return new Set(data as unknown[]);
     case "dict":

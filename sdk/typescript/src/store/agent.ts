@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { base64, hex, random, sha256 } from "../base/bytes.js";
+import { random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
 import { checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
 import { type AgentInfo, type Diff, labelFilter, labelHeader, labelsIn, lastSave, type Version } from "../base/version.js";
@@ -15,7 +15,7 @@ import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js
 import { inEffect } from "../tasks/watched.js";
 import type { Admit, Answer, Call } from "../transport/call.js";
 import { timeFor } from "../transport/retry.js";
-import { type Delta, keepCommits, type Saving, type Sending, saveWithMessages, triesDeltas } from "./batch.js";
+import { type Delta, keepCommits, type Saving, type Sending, saveWithMessages } from "./batch.js";
 import {
   type AnyEffectOptions,
   currentAttempt,
@@ -177,14 +177,15 @@ export class Agent {
     const hasMessages = consume.length + send.length > 0;
     if (overwrite && hasMessages) throw invalid("cannot overwrite in a save with messages: load the agent, then save");
     const digest = await this.cache.sha256(data);
-    const what = () => JSON.stringify([labels, schema, tags, order, consume, send.map(([to, payload]) => [to, base64(payload)])]);
+    const what = () =>
+      JSON.stringify([labels, schema, tags, order, consume, send.map(([to, payload]) => [to, payload.toBase64()])]);
     for (;;) {
       try {
         if (!hasMessages) return this.#recordVersion(await this.#put(saving, digest, overwrite), data);
-        return await saveWithMessages(this, saving, triesDeltas(this.db) ? this.#delta(data, digest) : undefined);
+        return await saveWithMessages(this, saving, this.#delta(data, digest));
       } catch (error) {
         const parent = this.#head;
-        if (hasCode(error, "outcome_unknown")) this.#lostSave = { parent, sha256: hex(digest), what: what() };
+        if (hasCode(error, "outcome_unknown")) this.#lostSave = { parent, sha256: digest.toHex(), what: what() };
         if (!hasCode(error, "conflict")) throw error;
         const lost = this.#lostSave;
         this.#lostSave = undefined;
@@ -194,7 +195,7 @@ export class Agent {
         if (isOwn) {
           this.#head = found.version;
           this.known.record(found.version, this.#seen, found.schema, found.labels);
-          const isSameState = found.sha256 === hex(digest);
+          const isSameState = found.sha256 === digest.toHex();
           this.keepBase(isSameState ? data : undefined);
           if (isSameState && lost.what === what()) return found;
         } else if (!overwrite) throw error; // with overwrite, retry: another writer has just created the agent
@@ -208,7 +209,7 @@ export class Agent {
     const data = this.cache.delta(state, this.#maySearch(baseSize));
     // Allow time for the full size of both states. Even for a short delta, the node restores the
     // base state and rebuilds the whole new state.
-    return data && { data, sha256: hex(digest), wait: timeFor(baseSize + state.length) };
+    return data && { data, sha256: digest.toHex(), wait: timeFor(baseSize + state.length) };
   }
 
   /** Sends a state, in full or as a delta against the previous state. */
@@ -600,13 +601,13 @@ export class Agent {
    * `parse` converts the recorded result, both for the first call and for a replay.
    */
   effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
-  /**
-   * Makes a call whose result does not survive JSON.
-   *
-   * @deprecated The result has the type `Recorded<T>`, not `T`: a `Date` comes back as a string, and an instance
-   * without its methods. Pass `parse`, or return plain data.
-   */
-  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions, ...none: IfChanged<T>): Promise<T>;
+  /** Makes a call whose result changes in JSON: a `Date` comes back as a string, and an instance without its methods. */
+  effect<T>(
+    id: string,
+    call: (key: string) => Promise<T> | T,
+    options?: EffectOptions,
+    ...none: IfChanged<T>
+  ): Promise<Recorded<T>>;
   /** Makes a call whose result is plain data. */
   effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
   async effect(id: string, call: (key: string) => unknown, options: AnyEffectOptions = {}): Promise<unknown> {
@@ -623,7 +624,8 @@ export class Agent {
   async resolveEffect(id: string, state: "done" | "failed" | "retry", resolution: Resolution): Promise<void> {
     const body = JSON.stringify({ id, state, ...resolutionOf(state, resolution) });
     const attempt = resolution.attempt ?? (await currentAttempt(this, id));
-    const headers = { "Content-Type": json, "If-Attempt": String(attempt) };
+    // A node that would ignore If-Attempt rejects Hawser-Attempt.
+    const headers = { "Content-Type": json, "If-Attempt": String(attempt), "Hawser-Attempt": "1" };
     await this.db.call("POST", `resolve/${this.name}`, { headers, body, write: true });
   }
 
@@ -631,7 +633,7 @@ export class Agent {
    * Submits metrics for anomaly detection against the agent's earlier metrics. Returns a
    * description of the anomaly, or "" for none. The cluster keeps the newest 500 samples, and
    * evaluates from the 51st on. `hawser agent anomalies` and the console show an anomalous sample
-   * for an hour. If the cluster is unavailable, full or too old, the sample is dropped.
+   * for an hour. If the cluster is unavailable or full, the sample is dropped.
    */
   async observe(metrics: Record<string, number>): Promise<string> {
     for (const [name, value] of Object.entries(metrics)) {
@@ -641,7 +643,7 @@ export class Agent {
       const call = { body: JSON.stringify({ metrics }), headers: { "Content-Type": json } };
       return ((await this.db.call("POST", `metrics/${this.name}`, call)).json() as { odd: string }).odd;
     } catch (error) {
-      if (hasCode(error, "unimplemented", "storage_full") || (error instanceof HawserError && error.retry !== "never")) return "";
+      if (hasCode(error, "storage_full") || (error instanceof HawserError && error.retry !== "never")) return "";
       throw error;
     }
   }
@@ -721,5 +723,5 @@ export class Owned extends Agent {
 }
 
 function digestHeader(digest: Uint8Array): string {
-  return `sha-256=:${base64(digest)}:`;
+  return `sha-256=:${digest.toBase64()}:`;
 }

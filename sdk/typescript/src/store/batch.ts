@@ -3,7 +3,7 @@
 
 // Atomic batches: saves of several agents, with the messages that they consume and send.
 
-import { type Bytes, hex, join, random, sha256 } from "../base/bytes.js";
+import { type Bytes, join, random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, type Problem } from "../base/errors.js";
 import type { TagOptions } from "../base/tags.js";
 import type { Version, VersionRef } from "../base/version.js";
@@ -45,11 +45,6 @@ export interface Delta {
   wait: number;
 }
 
-/** The ms for which a client sends no delta in a batch after a node has refused one. The node may be upgraded by then. */
-const deltaPause = 60_000;
-/** Maps each client to the time at which a node older than 0.9.0 has last refused a delta in a batch. */
-const deltaRefusals = new WeakMap<Connection, number>();
-
 /** Saves all agents atomically, unless one of the agents in `missing` exists. */
 export async function saveAll(db: Connection, savings: [Handle, Saving][], missing?: string[]): Promise<Version[]> {
   const parts = savings.flatMap(([agent, saving], i) =>
@@ -59,12 +54,7 @@ export async function saveAll(db: Connection, savings: [Handle, Saving][], missi
   return recordVersions(answer, savings);
 }
 
-/** Reports whether a client should try a delta in a batch. */
-export function triesDeltas(db: Connection): boolean {
-  return performance.now() - (deltaRefusals.get(db) ?? Number.NEGATIVE_INFINITY) >= deltaPause;
-}
-
-/** Saves one agent with its messages. If a node refuses the delta, it sends the whole state as a retry of the same write. */
+/** Saves one agent with its messages. If a node cannot use the delta, it sends the whole state as a retry of the same write. */
 export async function saveWithMessages(agent: Handle, saving: Saving, delta: Delta | undefined): Promise<Version> {
   const { db } = agent;
   const head = headOf(db, agent, saving);
@@ -80,17 +70,7 @@ export async function saveWithMessages(agent: Handle, saving: Saving, delta: Del
     return await send(encodePart({ ...head, delta: true, sha256: delta.sha256 }, delta.data), delta.wait);
   } catch (error) {
     if (hasCode(error, "keyframe_needed")) return sendWhole();
-    if (!hasCode(error, "invalid")) throw error;
-  }
-  // Either the node is too old for a delta, or the save itself is invalid. The whole state shows which.
-  let isSaveInvalid = false;
-  try {
-    return await sendWhole();
-  } catch (error) {
-    isSaveInvalid = hasCode(error, "invalid");
     throw error;
-  } finally {
-    if (!isSaveInvalid) deltaRefusals.set(db, performance.now());
   }
 }
 
@@ -142,7 +122,7 @@ export async function loadAll(db: Connection, wanted: VersionRef[], hasNewToken 
     if (!problem) {
       const sent = body.subarray(begin, at);
       state = delta ? apply(state, sent) : sent;
-      if (hex(await sha256(state)) === found.sha256) states.push(isJson(found.content_type) ? decodeJson(state) : state);
+      if ((await sha256(state)).toHex() === found.sha256) states.push(isJson(found.content_type) ? decodeJson(state) : state);
       else if (!delta) throw corrupt(found.version, found.agent);
       // The state rebuilt from the delta has the wrong hash. The node does not verify the deltas
       // that it sends, so request the whole state, which makes the node search for an intact copy.

@@ -5,6 +5,7 @@
 
 import { random } from "../base/bytes.js";
 import { HawserError, hasCode, invalid, NotDone } from "../base/errors.js";
+import { upgradeAdvice } from "../base/old-node.js";
 import type { Recorded } from "../codec/recorded.js";
 import { decodeResult, encodeResult, readResult } from "../codec/result.js";
 import { stringify } from "../codec/state.js";
@@ -58,7 +59,7 @@ export interface Resolution {
   force?: boolean;
   /**
    * The attempt whose outcome you determined, counted from 1. By default, the call first reads the current
-   * attempt. From feature level 10 on, the call throws `refused` if another attempt has begun.
+   * attempt. The call throws `refused` if another attempt has begun.
    */
   attempt?: number;
 }
@@ -205,9 +206,7 @@ class Attempt {
    */
   #recall(effect: Effect): unknown {
     if (effect.result === notKept) {
-      // The journal holds a placeholder for a result that could not be stored. Newer nodes return
-      // an error in that case, but older nodes return the placeholder, so throw the same error
-      // here.
+      // Old journals store the placeholder as a result.
       throw this.#error(
         "effect_result_gone",
         "was executed and will not run again, but its result could not be stored; continue without the result",
@@ -266,8 +265,8 @@ class Attempt {
         this.#receipt.stage = "nothing";
         return;
       } catch (error) {
-        if (!hasCode(error, "too_large")) throw error; // a node has a lower limit before an upgrade
-        remedy = `the cluster refused it: ${(error as Error).message}`;
+        if (!hasCode(error, "too_large")) throw error; // the limit is lower below feature level 11
+        remedy = `the cluster refused it: ${error.message}. ${upgradeAdvice}`;
       }
     }
     await put(notKept);

@@ -16,7 +16,7 @@ import { type OnPause, Rounds } from "./stream-rounds.js";
 const maxParts = 64; // appends in a shared request
 const maxPartBytes = 16 << 10; // a node accepts 1 MiB in a shared request
 const maxDelay = 20; // ms for which the requests in flight delay the next requests
-const aloneTime = 30_000; // ms without shared requests after a refusal, as by a node of 0.4.0
+const aloneTime = 30_000; // ms without shared requests after a refusal, as by a proxy
 
 const encoder = new TextEncoder();
 

@@ -84,22 +84,10 @@ export class Transaction {
       else missing.push(opened);
     }
     const savings = await Promise.all(changes.map((change) => savingOf(...change)));
-    if (savings.length > 0 && missing.length > 0 && (await this.#saveIfMissing(savings, missing))) return;
-    await checkMissing(missing);
-    if (savings.length > 0) await saveAll(this.#db, savings);
-  }
-
-  /** Saves unless a missing agent exists. Returns false if the cluster lacks that condition. */
-  async #saveIfMissing(savings: [Agent, Saving][], missing: Agent[]): Promise<boolean> {
+    if (savings.length === 0) return checkMissing(missing);
     await checkMissing(missing.slice(maxMissing));
     const names = missing.slice(0, maxMissing).map((agent) => agent.name);
-    try {
-      await saveAll(this.#db, savings, names);
-      return true;
-    } catch (error) {
-      if (hasCode(error, "invalid") || hasCode(error, "unimplemented")) return false; // an older node, or a level below 8
-      throw error;
-    }
+    await saveAll(this.#db, savings, names.length > 0 ? names : undefined);
   }
 }
 

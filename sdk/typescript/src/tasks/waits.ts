@@ -18,14 +18,6 @@ export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
     if (signal?.aborted) stop();
   });
 
-/**
- * Returns a signal that follows `signal`, for the listeners of one call. Many calls may share a signal, and Node.js 20
- * warns about more than 10 listeners on one. The caller must keep `signal` reachable, or Node.js 20 may collect it.
- */
-export function follow(signal: AbortSignal | undefined): AbortSignal | undefined {
-  return signal && AbortSignal.any([signal]);
-}
-
 /** Waits for a promise, and rejects if the signal aborts first. */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -4,15 +4,14 @@
 // The options of a call to the HTTP API, and its response.
 
 /**
- * With the value "false", neither the node nor the transport retries a save that meets a full inbox. The name
- * lacks the prefix "Hawser-", because older nodes refuse unknown headers with that prefix.
+ * With the value "false", neither the node nor the transport retries a save that meets a full inbox.
  */
 export const inboxWaitHeader = "Inbox-Wait";
 
-/** With the value "true", a save under a claim keeps the commits of the agent's step. Older nodes ignore it. */
+/** With the value "true", a save under a claim keeps the commits of the agent's step. */
 export const keepCommitsHeader = "Keep-Commits";
 
-/** A node omits a response body that exceeds the first header, and reports its size in the second. Older nodes ignore it. */
+/** A node omits a response body that exceeds the first header, and reports its size in the second. */
 export const maxBodyHeader = "Max-Body-Size";
 export const omittedHeader = "Omitted-Body-Size";
 

@@ -132,7 +132,7 @@ export class Folder {
         } catch {
           const stderr = JSON.stringify(output.stderr.trim().slice(0, 200));
           if (signal) reject(unavailable(`cannot open ${url}: ${program} was killed by ${signal}`));
-          else reject(invalid(`${program} cannot open ${url}, which needs hawser 0.3.0 or later (${stderr})`));
+          else reject(invalid(`${program} cannot open ${url} (${stderr}); install the hawser program of this package's release`));
         }
       });
     });

@@ -442,13 +442,7 @@ function encodeHeaders(headers: Record<string, string> = {}): Record<string, str
     if (/[^\t -~\u0080-\ud7ff\ue000-\u{10ffff}]/u.test(value)) {
       throw invalid(`the header ${name} has an invalid value; remove control characters and lone surrogates`);
     }
-    if (!isEncoded(value)) encoded[name] = latin1(new TextEncoder().encode(value));
+    encoded[name] = latin1(new TextEncoder().encode(value));
   }
   return encoded;
-}
-
-/** Reports whether the characters of a value are already the bytes of UTF-8 text, as programs for 0.2.0 pass them. */
-function isEncoded(value: string): boolean {
-  const bytes = Uint8Array.from(value, (character) => character.charCodeAt(0));
-  return latin1(new TextEncoder().encode(new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes))) === value;
 }

@@ -228,7 +228,7 @@ export class Transfer {
 
   /**
    * Returns the function that an attempt calls with the progress of its response. A large response counts toward
-   * the limit. An older node sends it even to a bounded attempt, and `abort` is called if no place is free and
+   * the limit. If it arrives although the attempt is bounded, `abort` is called if no place is free and
    * much of it is still to come.
    */
   watchDownload(abort: () => void): (received: number, length: number | undefined) => void {

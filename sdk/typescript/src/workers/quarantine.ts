@@ -3,7 +3,7 @@
 
 // Checks whether a claimed agent is quarantined, before a program starts it.
 
-import { hex, sha256 } from "../base/bytes.js";
+import { sha256 } from "../base/bytes.js";
 import { HawserError, hasCode } from "../base/errors.js";
 import type { Hold } from "../leases/lease.js";
 import type { Connection } from "../transport/connection.js";
@@ -47,7 +47,7 @@ async function readReason(db: Connection, hold: Hold, stop?: AbortSignal): Promi
 async function recordName(name: string): Promise<string> {
   const bytes = new TextEncoder().encode(name);
   if (records.length + bytes.length <= maxName) return records + name;
-  return `${records}~${hex(await sha256(bytes))}`;
+  return `${records}~${(await sha256(bytes)).toHex()}`;
 }
 
 /** Returns text that a POSIX shell expands to `word`. */
