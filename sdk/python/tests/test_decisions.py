@@ -145,9 +145,8 @@ def test_a_wait_ends_with_its_interrupt_or_its_time_and_another_voter_continues(
     call.result(LONG)
 
 
-@pytest.mark.parametrize("code", ["invalid", "overloaded"])
-def test_a_voter_polls_if_a_node_refuses_the_wait(hawser, absent, reads, code):
-    reads.refusal = code
+def test_a_voter_polls_if_a_node_refuses_the_wait(hawser, absent, reads):
+    reads.refusal = "overloaded"
     call = in_thread(transact, hawser, [absent])
     attempt = Attempt.of(turn_of(hawser, absent))
     with Hawser(hawser.url) as client, waiting(client, attempt) as (voter, _):

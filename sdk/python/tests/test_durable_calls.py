@@ -15,7 +15,6 @@ from runs import idle_in
 from wait import until
 
 from hawserdb import Conflict, Hawser, OutcomeUnknown, Unavailable, durable
-from hawserdb._base.errors import from_problem
 from hawserdb._store import batch as _batch
 from hawserdb._transport.http import Transport
 from hawserdb._workers.queue import Claimer, Topic, postpone
@@ -172,22 +171,3 @@ def test_starting_a_run_again_is_not_recorded_as_a_refused_write(db):
             if db.namespace in str(m)
         ]
     )
-
-
-def test_nodes_without_these_requests_still_start_answer_and_await_a_run(db, monkeypatch):
-    call = Transport.request
-
-    def like_an_old_node(self, method, path, **options):
-        if path.startswith("wait/"):
-            raise from_problem({"code": "unimplemented", "retry": "never"})
-        if "Hawser-If-Unowned" in (options.get("headers") or {}):
-            raise from_problem({"code": "invalid", "retry": "never"})
-        return call(self, method, path, **options)
-
-    monkeypatch.setattr(Transport, "request", like_an_old_node)
-    job = durable.workflow(lambda run: run.ask("Which?"))
-    with working(Hawser(), job):
-        handle = job.start("a")
-        idle_in("a", "waiting")
-        durable.answer("a", "b")
-        assert handle.result(timeout=120) == "b"

@@ -233,15 +233,13 @@ def test_a_run_continues_while_its_old_versions_are_removed(db):
     assert (advance(db, crawl, "a"), calls) == (True, [*range(90)])
 
 
-@pytest.mark.parametrize("fault", ["old node", "lost request", "lost response"])
+@pytest.mark.parametrize("fault", ["lost request", "lost response"])
 def test_a_run_survives_appends_that_fail(db, monkeypatch, fault):
     write, counter, calls = Agent._write, itertools.count(1), []
 
     def faulty(self, *args, **options):
         if options.get("path") != "append/" or next(counter) % 7:
             return write(self, *args, **options)
-        if fault == "old node":
-            return write(self, *args, **{**options, "path": "unknown-route/"})
         if fault == "lost response":
             write(self, *args, **options)
         raise OutcomeUnknown("no response")

@@ -20,7 +20,7 @@ from outside import working
 from runs import advance, idle_in
 from wait import until
 
-from hawserdb import Hawser, HawserError, Invalid, durable
+from hawserdb import Hawser, HawserError, Invalid, Unavailable, durable
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.http import Transport
 from hawserdb._workers import queue as _queue
@@ -137,29 +137,27 @@ def test_a_stopped_claim_call_takes_nothing(db):
     assert durable.workflow(name="job")(lambda run: None).start("a").status().owner == ""
 
 
-def test_a_cluster_that_is_too_old_is_logged_once(db, monkeypatch, caplog):
+def test_an_outage_is_logged_once(db, monkeypatch, caplog):
     def refuse(*_, **__):
-        raise HawserError("this node has no such route", code="unimplemented")
+        raise Unavailable("no leader")
 
     monkeypatch.setattr(db, "call", refuse)
     monkeypatch.setattr(_queue, "PAUSE", 0)
     claimer = Claimer(db, "runs", 60)
     assert claimer.claim(1) == claimer.claim(1) == []
-    assert caplog.text.count("upgrade all nodes") == 1
+    assert caplog.text.count("no leader") == 1
 
 
-def test_a_worker_leaves_series_and_locks_to_older_workers_until_the_cluster_has_queues(
-    db, monkeypatch
-):
-    paths, call, upgraded = [], db.call, threading.Event()
+def test_a_worker_starts_no_series_and_takes_no_locks_until_it_can_claim(db, monkeypatch):
+    paths, call, has_space = [], db.call, threading.Event()
 
-    def like_an_old_node(method, path, **options):
-        if path == "queues/claim" and not upgraded.is_set():
+    def like_a_full_node(method, path, **options):
+        if path == "queues/claim" and not has_space.is_set():
             paths.append(path)
-            raise HawserError("this node has no such route", code="unimplemented")
+            raise HawserError("the disk is full", code="storage_full")
         return call(method, path, **options)
 
-    monkeypatch.setattr(db, "call", like_an_old_node)
+    monkeypatch.setattr(db, "call", like_a_full_node)
     monkeypatch.setattr(_queue, "PAUSE", 0.1)
     tick = durable.workflow(name="tick")(lambda run, period: None)
     tick.every("tick", SECOND)
@@ -167,7 +165,7 @@ def test_a_worker_leaves_series_and_locks_to_older_workers_until_the_cluster_has
         until(lambda: len(paths) >= 5)
         assert not list(db.agents("runs"))
         assert not db.call("GET", "locks/runs/workflows/" + tick.full_name).json()["holders"]
-        upgraded.set()
+        has_space.set()
         until(lambda: any(run.state == "done" for run in durable.list("tick", ended=True)))
 
 
@@ -274,31 +272,6 @@ def test_workers_with_different_limits_do_not_pass_a_run_back_and_forth(db):
         until(lambda: total(db, "waiting_workers") == 2)
         assert durable.workflow(name="job")(lambda run: 7).start("a").result(timeout=120) == 7
     assert db.agent("runs/a").show().head <= aged.version(5)  # each worker may save its limit once
-
-
-def test_limits_hold_on_nodes_that_know_no_definitions(db, monkeypatch, caplog):
-    gate, call = Gate(), db.call
-
-    def like_an_old_node(method, path, **options):
-        if path == "queues/admit":
-            raise HawserError("this node has no such route", code="unimplemented")
-        if path == "queues/claim" and b"limit_definition" in options["body"]:
-            raise Invalid("unknown field")
-        return call(method, path, **options)
-
-    monkeypatch.setattr(db, "call", like_an_old_node)
-    job = durable.workflow(name="job", limit=durable.Limit(1))(
-        lambda run: run.step("work", gate, run.id)
-    )
-    handles = [durable.workflow(name="job")(lambda run: None).start(run) for run in "ab"]
-    with working(db, job):
-        with gate:
-            until(lambda: total(db, "limited") == 1 and gate.entered)
-            assert len(gate.entered) == 1
-        for handle in handles:
-            handle.result(timeout=120)
-    durable.workflow(name="parent")(lambda run: run.call(job)).run("parent", hawser=db)
-    assert "ignores the limits of its children" in caplog.text
 
 
 def test_a_parent_in_run_gives_its_slot_to_its_descendants(db):

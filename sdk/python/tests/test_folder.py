@@ -233,7 +233,7 @@ def test_a_durable_worker_uses_the_folder(folder):
     [
         (None, "contains other files"),
         ("/nonexistent/hawser", "cannot run the hawser program"),
-        ("false", "needs hawser 0.3.0 or later"),
+        ("false", "install the hawser program"),
         ("", "the hawser program is not installed"),
     ],
 )

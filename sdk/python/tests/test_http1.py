@@ -194,8 +194,8 @@ def test_an_invalid_value_is_rejected_without_revealing_the_token(text):
 
 
 @pytest.mark.parametrize("text", ["\xe9", "\u65e5\u672c", "\xc3\xa9"])
-def test_a_header_that_the_caller_has_encoded_is_not_encoded_again(text):
-    for value in text.encode(), text.encode().decode("latin-1"):
+def test_a_header_is_encoded_once(text):
+    for value in text.encode(), text:
         assert request_head("GET", "/", "host", {"A": value}, None).endswith(
             f"A: {text}\r\n\r\n".encode()
         )

@@ -22,9 +22,9 @@ pytestmark = pytest.mark.usefixtures("long_leases")
 TTL = 120  # long enough that no claim expires on a busy machine
 
 
-@pytest.fixture(params=["this node", "an older node"], autouse=True)
+@pytest.fixture(params=["with the field", "without the field"], autouse=True)
 def node(request, monkeypatch):
-    """Remove the field ``quarantined`` from the grants, to imitate an older node."""
+    """Remove the field ``quarantined`` from the grants, as the claim of a command lacks it."""
     decode = Answer.json
 
     def without_field(answer):
@@ -34,7 +34,7 @@ def node(request, monkeypatch):
                 grant.pop("quarantined", None)
         return body
 
-    if request.param == "an older node":
+    if request.param == "without the field":
         monkeypatch.setattr(Answer, "json", without_field)
 
 

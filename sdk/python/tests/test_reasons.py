@@ -1,18 +1,14 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Errors have reason codes, and questions have kinds.
-
-The tests also pass if $HAWSER_BINARY is release 0.3.0.
-"""
+"""Errors have reason codes, and questions have kinds."""
 
 import secrets
 
 import pytest
 from runs import advance
 
-from hawserdb import Invalid, durable
-from hawserdb._base.errors import from_problem
+from hawserdb import HawserError, Invalid, durable
 
 
 def test_a_gap_in_a_session_has_a_reason_code(db):
@@ -25,12 +21,24 @@ def test_a_gap_in_a_session_has_a_reason_code(db):
 
 
 @pytest.mark.parametrize(
-    ("sent", "expected"),
-    [({}, "inbox_full"), ({"reason_code": ""}, ""), ({"reason_code": "new"}, "new")],
+    ("path", "options"),
+    [
+        ("later", {}),
+        ("renew", {"query": {"later": 1}}),
+        ("renew", {"headers": {"Hawser-Later": "1"}}),
+        ("renew", {"body": b'{"leases": [], "later": 1}'}),
+        ("renew", {"body": b'{"leases": [], "reports": [{"later": 1}]}'}),
+    ],
 )
-def test_only_the_text_of_an_old_node_counts(sent, expected):
-    error = from_problem({"code": "overloaded", "detail": "the inbox is full", **sent})
-    assert error.reason_code == expected
+def test_a_request_that_a_node_does_not_know_asks_for_an_upgrade(db, path, options):
+    with pytest.raises(HawserError, match="upgrade all nodes before their clients"):
+        db._transport.call("POST", path, **options)
+
+
+def test_another_invalid_request_asks_for_no_upgrade(db):
+    with pytest.raises(Invalid) as raised:
+        db._transport.call("POST", "renew", body=b'{"leases": 1}')
+    assert "upgrade" not in str(raised.value)
 
 
 def test_a_program_may_ask_in_the_words_of_a_failure(db):

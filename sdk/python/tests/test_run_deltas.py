@@ -17,7 +17,6 @@ from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, Invalid, OutcomeUnknown, Unavailable
 from hawserdb._codec import save_cache
-from hawserdb._store import several
 from hawserdb._tasks.calls import in_thread
 
 pytestmark = pytest.mark.usefixtures("long_leases")
@@ -164,9 +163,8 @@ def save(agent, relay, client):
     return save_with
 
 
-@pytest.mark.parametrize("code", ["invalid", "keyframe_needed"])
-def test_a_retry_in_the_other_form_is_executed_once(agent, relay, save, code):
-    save("lose", problem(code))
+def test_a_retry_in_the_other_form_is_executed_once(agent, relay, save):
+    save("lose", problem("keyframe_needed"))
     assert are_deltas(relay) == [True, True, False]
     assert len({request["Idempotency-Key"] for request in saves(relay)}) == 1
     assert saves(relay)[-1]["Hawser-Attempt"] == "2"
@@ -178,23 +176,13 @@ def test_a_retry_in_the_other_form_is_executed_once(agent, relay, save, code):
 def test_a_retry_in_the_other_form_keeps_an_unknown_outcome(client, save, first, error):
     outage = [problem("unavailable", "backoff")] * 1000
     with impatient(client), pytest.raises(error):
-        save(*first, problem("invalid"), *outage)
+        save(*first, problem("keyframe_needed"), *outage)
 
 
-def test_an_old_node_gets_whole_states_for_a_while(relay, save, monkeypatch):
-    save(problem("invalid"))
-    assert are_deltas(relay) == [True, False]
-    save()
-    assert are_deltas(relay) == [False]
-    later = several.now() + 2 * several.RECHECK
-    monkeypatch.setattr(several, "now", lambda: later)
-    save()
-    assert are_deltas(relay) == [True]
-
-
-def test_other_refusals_do_not_end_the_deltas(relay, save):
+def test_refusals_do_not_end_the_deltas(relay, save):
     with pytest.raises(Invalid):
-        save(problem("invalid"), problem("invalid"))
+        save(problem("invalid"))
+    assert are_deltas(relay) == [True]
     save(problem("keyframe_needed"))
     save()
     assert are_deltas(relay) == [True]

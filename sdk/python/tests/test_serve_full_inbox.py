@@ -264,7 +264,7 @@ def test_the_saves_for_one_inbox_share_one_backoff(hawser, agent, monkeypatch):
     with serving(hawser, agent.name, crew.step):
         until(lambda: len(waits) == SENDERS)
         drain(hub, 2 * SENDERS)
-        inboxes[0].found_space((hub.name,))
+        inboxes[0].found_space(hub.name)
         until(crew.is_done)
     assert set(waits.values()) == {1}
 
@@ -320,7 +320,12 @@ def test_a_save_with_an_unknown_outcome_is_not_given_up(hawser, agent, monkeypat
     monkeypatch.setattr(full_inbox.InboxWait, "_free_slot", lambda *_, **__: None)
     monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
     hub, steps, saved = hawser.agent(agent.name + "/hub"), [], threading.Event()
-    full = {"code": "overloaded", "retry": "backoff", "reason_code": "inbox_full"}
+    full = {
+        "code": "overloaded",
+        "retry": "backoff",
+        "reason_code": "inbox_full",
+        "agent": hub.name,
+    }
 
     def step(turn):
         steps.append(turn.receive().json())
@@ -356,7 +361,7 @@ def test_a_save_with_an_unknown_outcome_gets_an_extra_place(hawser, agent, monke
             await pause(wait, refusal)
 
     monkeypatch.setattr(full_inbox.InboxWait, "pause", pause_with_unknown_outcome)
-    monkeypatch.setattr(full_inbox.FullInboxes, "first_full", lambda *_: ())
+    monkeypatch.setattr(full_inbox.FullInboxes, "first_full", lambda *_: "")
     hub = hawser.agent(agent.name + "/hub")
     fill(hawser, hub.name)
     crew = Crew(hawser, agent.name, hub.name)
@@ -381,26 +386,6 @@ def test_a_save_that_keeps_its_slot_for_too_long_fails(hawser, agent, monkeypatc
         first = next(iter(crew.steps))
         assert f"{first!r} will retry" not in caplog.text  # it has no slot
     assert f"the inbox of {hub.name!r} has stayed full" in caplog.text
-
-
-def test_the_wait_for_an_inbox_that_may_be_the_own_is_bounded(hawser, agent, monkeypatch, caplog):
-    monkeypatch.setattr(full_inbox, "MAX_BLOCKED", 0)
-    pause, other = full_inbox.InboxWait.pause, hawser.agent(agent.name + "-other")
-
-    async def pause_without_recipient(wait, refusal):
-        refusal._recipient = ""  # as from a node of 0.8.0
-        await pause(wait, refusal)
-
-    def step(turn):
-        turn.send(agent.name, "again")
-        turn.send(other.name, "hello")
-
-    monkeypatch.setattr(full_inbox.InboxWait, "pause", pause_without_recipient)
-    other.save([])
-    fill(hawser, agent.name, wake=(agent.name, HOUR))
-    with serving(hawser, agent.name, step):
-        until(lambda: "will retry" in caplog.text)
-    assert f"{agent.name!r} or {other.name!r} has stayed full" in caplog.text
 
 
 def test_a_save_does_not_wait_for_its_own_inbox(hawser, agent, caplog):

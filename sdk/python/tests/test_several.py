@@ -27,9 +27,8 @@ from hawserdb import (
     Unavailable,
     testing,
 )
-from hawserdb._base.errors import from_problem
 from hawserdb._codec import delta as _delta
-from hawserdb._store.several import LazyStates, Saving, load_all, save_all
+from hawserdb._store.several import LazyStates, load_all
 
 
 def test_changes_several_agents_or_none(hawser: testing.Server, agent: Agent) -> None:
@@ -100,25 +99,6 @@ def test_block_checks_missing_agents(
     block(lambda: None)
     for name in saved:
         assert hawser.agent(name).show().head == aged.version(2)
-
-
-@pytest.mark.parametrize("refusal", ["invalid", "unimplemented"])
-def test_block_reads_again_below_level_8(
-    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch, refusal: str
-) -> None:
-    def older_save(db: Hawser, savings: list[Saving]) -> object:
-        if savings[0].if_missing:
-            raise from_problem({"code": refusal, "detail": "if_missing"})
-        return save_all(db, savings)
-
-    monkeypatch.setattr("hawserdb._store.transaction.save_all", older_save)
-    other = hawser.agent(agent.name + "/other")
-    with hawser.transaction() as t:
-        t[agent.name] = [1, t[other.name]]
-    with pytest.raises(Conflict), hawser.transaction() as t:
-        t[agent.name] = [2, t[other.name]]
-        other.save("created")
-    assert agent.load() == [1, None]
 
 
 def test_transfers_keep_the_sum(hawser: testing.Server, agent: Agent) -> None:

@@ -25,7 +25,6 @@ from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, NotFound, TxnRequest
 from hawserdb._agents.parts import origins_of, parts_of, patch
-from hawserdb._leases.lease import renew
 
 LONG = 120  # seconds; a timeout that must not expire on a busy machine
 ROOT = pathlib.Path(__file__).parents[3]
@@ -307,13 +306,6 @@ def test_health_shows_a_warning_without_a_problem(hawser, agent, txn):
 
     hawser.run(agent.name, step, **{**OPTIONS, "prepare": prepare})
     assert attempts == [hawser.call("GET", "transactions/" + txn).json()["attempt"]]
-
-
-def test_a_node_that_rejects_warnings_still_renews(hawser, agent):
-    with agent.claim(ttl=LONG) as own:
-        lease = own.hold.lease
-        report = {"lease": lease, "agent": agent.name, "warnings": "not a list"}
-        assert renew(hawser._transport, [lease], [report], LONG) == {}
 
 
 def test_queued_transactions_precede_each_step_and_later_ones_wait(hawser, agent, txn):

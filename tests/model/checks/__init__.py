@@ -28,7 +28,7 @@ import json
 import pathlib
 
 from hawserdb import Hawser
-from hawserdb.durable import check
+from hawserdb.durable._commands import check
 
 pathlib.Path("findings.json").write_text(json.dumps(list(check.check_module("app", check.unfinished(Hawser())))))
 """  # noqa: E501

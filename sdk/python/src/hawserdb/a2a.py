@@ -63,7 +63,7 @@ class _Task(Lines):
     """The agent that stores a task as a single line."""
 
     def __init__(self, agent: Agent) -> None:
-        # Only one process may create a task, and released readers cannot parse an empty one.
+        # Only one process may create a task, and an empty one is not valid JSON.
         super().__init__(agent, begins_empty=False, content_type=_state.JSON)
         # The last version that this store has read or saved, and the last that it has saved.
         self.seen = self.saved = 0
@@ -356,7 +356,7 @@ def _token_after(sort_key: SortKey) -> str:
 def _page_start(token: str, sort_keys: list[SortKey]) -> int:
     """Return the index at which a page starts.
 
-    A token is the SDK's cursor, a sort key from 0.1.0, or the SDK's encoded id.
+    A token is the SDK's cursor, a sort key, or the SDK's encoded id.
     """
     if not token:
         return 0

@@ -53,13 +53,6 @@ def test_a_method_that_a_tracer_has_replaced_is_accepted(monkeypatch):
     import_again(langgraph)
 
 
-@pytest.mark.parametrize(
-    ("module", "adapter"), [("langgraph.caller", langgraph), ("pydantic_ai.release", pydantic_ai)]
-)
-def test_the_released_module_names_still_import(module, adapter):
-    assert importlib.import_module("hawserdb." + module).RELEASE is adapter.RELEASE
-
-
 def test_changed_parameters_are_refused(monkeypatch):
     monkeypatch.setattr(BaseChatModel, "generate", lambda self, batches: None)
     with pytest.raises(

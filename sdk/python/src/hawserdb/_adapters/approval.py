@@ -11,7 +11,7 @@ The entry of a question in the run's field ``asked`` identifies the call:
 
     agent     the call of the agent, and the tool's step in that call
 
-Releases up to 0.5.0 write and read only these fields:
+A stored entry may lack that field. These fields then identify the call:
 
     call      a digest of the tool's name and the call's id
     repeats   the number of earlier steps with that name and id, because some models reuse their ids
@@ -92,7 +92,7 @@ class _Progress:
     """The questions about tool calls that a replay has reached in one scope."""
 
     # The last numbered text of each question, by the agent's call. The call is None for a question
-    # that a release up to 0.5.0 has asked.
+    # whose entry names no call of an agent.
     last: dict[tuple[AgentCall | None, str], str] = dataclasses.field(default_factory=dict)
     reached: set[str] = dataclasses.field(default_factory=set)
 

@@ -60,7 +60,7 @@ log = logging.getLogger("hawserdb")
 def ignores_instructions(run: Run) -> bool:
     """Report whether the arguments of a model's step exclude instructions.
 
-    Runs that 0.2.0 or 0.1.0 started include them.
+    Runs of formats 1 and 2 include them.
     """
     return run._execution.journal.format >= FORMAT
 
@@ -501,7 +501,7 @@ class TrackedStep:
     def _fail(self, message: str) -> None:
         """Fail the run.
 
-        A run that 0.2.0 or 0.1.0 started continues, as it does on their workers.
+        A run of format 1 or 2 continues.
         """
         if self._execution.journal.format >= FORMAT:
             self._execution.fail(Invalid(message))

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Reads the questions of runs that 0.4.0 or an earlier release has recorded.
+"""Reads the stored questions about tool calls that have no entry in the field ``asked``.
 
 Only their texts name the tool call.
 """

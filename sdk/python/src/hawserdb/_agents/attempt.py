@@ -23,11 +23,11 @@ REPORT_INTERVAL = 1.0  # min seconds between two reports for one attempt
 
 @dataclass(frozen=True)
 class Attempt:
-    """One of the transactions with an id. ``number`` is 0 below feature level 7."""
+    """One of the transactions with an id."""
 
     txn: str
     begun_at: str
-    number: int = field(compare=False)  # an upgrade may add it while the attempt is undecided
+    number: int
     deadline_at: str = field(compare=False)
 
     @classmethod
@@ -41,7 +41,7 @@ class Attempt:
 
     def query(self) -> dict[str, Any]:
         """Return the query parameters that restrict a request to this attempt."""
-        return {"txn": self.txn, "attempt": self.number} if self.number else {"txn": self.txn}
+        return {"txn": self.txn, "attempt": self.number}
 
 
 @dataclass(frozen=True)
@@ -82,8 +82,6 @@ class FailureReporter:
         self._last = _Report(attempt, reason, now(), in_thread(self._send, attempt, reason))
 
     def _send(self, attempt: Attempt, reason: str) -> None:
-        if not attempt.number:  # the cluster is below feature level 7
-            return
         own, body = self._own, json.dumps({"reason": reason}).encode()
         headers = {"Hawser-Fence": own.hold.fence}
         own._db.call(

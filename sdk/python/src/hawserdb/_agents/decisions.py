@@ -125,8 +125,7 @@ class Decisions:
         if decision.has_caller:
             await decision.wait_for(lambda: not decision.has_caller, end, interrupt)
         else:
-            # Without its number, a node could wait for a later attempt, which needs this voter.
-            if attempt.number and now() >= self._polls_until:
+            if now() >= self._polls_until:
                 has_answer = await self._wait_at_node(db, attempt, decision, end, interrupt)
                 if has_answer and now() >= end:
                     return
@@ -150,7 +149,7 @@ class Decisions:
                 retries=False,  # the poll that follows an error finds a working node sooner
             )
         except HawserError as error:
-            if error.code in ("invalid", "overloaded"):  # an older node, or one with too many waits
+            if error.code == "overloaded":  # the node has too many waits
                 self._polls_until = now() + POLL_PERIOD
             return False
         if not attempt.is_undecided_in(answer.json()):

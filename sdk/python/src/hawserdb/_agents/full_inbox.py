@@ -32,19 +32,12 @@ MIN_PAUSE, MAX_PAUSE = 0.25, 3.0  # seconds between two attempts at an inbox tha
 # The min seconds for which a save keeps a slot that its recipient may need. Giving up at once
 # would repeat the steps as fast as the worker can run them.
 SLOT_TIME = 1.0
-# The max seconds for which a save keeps its slot, or waits for an inbox that may be its own.
+# The max seconds for which a save keeps its slot.
 MAX_BLOCKED = 120.0
 STOP_MARGIN = 1.0  # seconds of the grace period that are left to release the agents
 GROWTH = 8  # consecutive successes after which one more save may be in flight
 MAX_POSTPONEMENT = 60  # seconds
 LOG_INTERVAL = 60.0  # min seconds between two warnings of a worker
-
-# The recipient whose inbox is full. A node of 0.8.0 or older names none, so this may list several.
-Recipients = tuple[str, ...]
-
-
-def _names(full: Recipients) -> str:
-    return " or ".join(map(repr, full))
 
 
 class StepGivenUp(HawserError):
@@ -100,7 +93,7 @@ class FullInboxes:
         """The time at which all saves are given up."""
         self._prefix = prefix + "/"
         self._lock = threading.Lock()  # guards the fields below
-        self._queues: dict[Recipients, _Queue] = {}  # none is empty
+        self._queues: dict[str, _Queue] = {}  # none is empty
         self._in_slots: dict[InboxWait, None] = {}  # the saves that still have slots, oldest first
         self._logged_at = -math.inf
 
@@ -108,24 +101,24 @@ class FullInboxes:
         """Report whether an agent is under the worker's prefix."""
         return (normalize(agent) + "/").startswith(self._prefix)
 
-    def warn(self, sender: str, full: Recipients) -> None:
+    def warn(self, sender: str, full: str) -> None:
         """Log that a save waits, unless the worker has done so recently."""
         with self._lock:
             if now() - self._logged_at < LOG_INTERVAL:
                 return
             self._logged_at = now()
         log.warning(
-            "the inbox of %s is full, so agent %r and other senders wait; "
+            "the inbox of %r is full, so agent %r and other senders wait; "
             "check that the recipient is running and keeps up",
-            _names(full),
+            full,
             sender,
         )
 
-    def first_full(self, recipients: Sequence[str]) -> Recipients:
-        """Return one of the recipients for whose inbox other saves wait, or none."""
-        return next(((name,) for name in recipients if (name,) in self._queues), ())
+    def first_full(self, recipients: Sequence[str]) -> str:
+        """Return one of the recipients for whose inbox other saves wait, or ""."""
+        return next((name for name in recipients if name in self._queues), "")
 
-    def join(self, save: InboxWait, full: Recipients, pause: float, *, is_refused: bool) -> None:
+    def join(self, save: InboxWait, full: str, pause: float, *, is_refused: bool) -> None:
         """Put a save last in an inbox's queue. A new queue begins with ``pause``."""
         with self._lock:
             queue = self._queues.setdefault(full, _Queue(now() + with_jitter(pause), pause))
@@ -133,7 +126,7 @@ class FullInboxes:
             if is_refused:
                 queue.turns = queue.successes = 0
 
-    def time_to_turn(self, save: InboxWait, full: Recipients) -> float:
+    def time_to_turn(self, save: InboxWait, full: str) -> float:
         """Return the seconds until a save's turn, or infinity while another save is first."""
         with self._lock:
             queue = self._queues[full]
@@ -141,7 +134,7 @@ class FullInboxes:
                 return math.inf
             return 0 if queue.turns else queue.next_at - now()
 
-    def postponement(self, full: Recipients) -> int:
+    def postponement(self, full: str) -> int:
         """Return the seconds until a step that was given up is repeated.
 
         The delay grows while no save succeeds, so that a recipient that has stopped does not keep
@@ -150,7 +143,7 @@ class FullInboxes:
         with self._lock:
             return int(min(now() - self._queues[full].full_since, MAX_POSTPONEMENT))
 
-    def leave(self, save: InboxWait, full: Recipients) -> None:
+    def leave(self, save: InboxWait, full: str) -> None:
         """Remove a save from its queue. If its turn has come, that turn is used up."""
         with self._lock:
             queue = self._queues[full]
@@ -169,7 +162,7 @@ class FullInboxes:
             successor = queue.saves[0]
         successor.wake()
 
-    def found_space(self, full: Recipients) -> None:
+    def found_space(self, full: str) -> None:
         """Give the next save its turn at once, because the inbox has not refused a save."""
         with self._lock:
             queue = self._queues.get(full)
@@ -213,7 +206,7 @@ class InboxWait(contextlib.ExitStack):
         super().__init__()
         self._own, self._slot, self._recipients = own, slot, recipients
         self._inboxes = slot.inboxes
-        self._full: Recipients = ()  # of the last wait
+        self._full = ""  # the recipient of the last wait
         self._pause = MIN_PAUSE
         self._has_slot = True
         self._must_free_limit = False
@@ -253,15 +246,15 @@ class InboxWait(contextlib.ExitStack):
             HawserError: The refusal, if the inbox is the agent's own, which no wait can empty, or
                 after ``MAX_BLOCKED``.
         """
-        full = (refusal._recipient,) if refusal._recipient else tuple(sorted({*self._recipients}))
-        if full == (self._own.name,):
+        full = refusal._recipient
+        if not full or full == self._own.name:
             raise refusal
         if full != self._full:
             self.pass_turn()
         self._must_free_limit = refusal._holds_limit and now() >= self._overdue_at
         await self._queue_for(full, refusal)
 
-    async def _queue_for(self, full: Recipients, refusal: HawserError | None) -> None:
+    async def _queue_for(self, full: str, refusal: HawserError | None) -> None:
         """Wait in a queue. Without a refusal, a save gets one attempt before a stop or failure."""
         if not self._full:
             self._begin(full)
@@ -271,17 +264,17 @@ class InboxWait(contextlib.ExitStack):
         try:
             outcome = await self._await_turn()
             if outcome is _Outcome.YIELDS_SLOT or (refusal and outcome is _Outcome.STOPPED):
-                end = StepGivenUp(f"the inbox of {_names(full)} is full; the step will be repeated")
+                end = StepGivenUp(f"the inbox of {full!r} is full; the step will be repeated")
                 end.delay = 0 if self._slot.is_stopped() else self._inboxes.postponement(full)
                 raise end
             if refusal and outcome is _Outcome.BLOCKED:
-                refusal.detail = f"the inbox of {_names(full)} has stayed full: {refusal.detail}"
+                refusal.detail = f"the inbox of {full!r} has stayed full: {refusal.detail}"
                 raise refusal
         finally:
             self._inboxes.set_in_slot(self, has_slot=False)
             self._inboxes.leave(self, full)
 
-    def _begin(self, full: Recipients) -> None:
+    def _begin(self, full: str) -> None:
         hold = self._own.hold
         self._overdue_at = now() + with_jitter(SLOT_TIME, low=1, high=3)
         self._blocked_at = now() + MAX_BLOCKED
@@ -293,7 +286,7 @@ class InboxWait(contextlib.ExitStack):
 
     async def _await_turn(self) -> _Outcome:
         """Wait for the save's turn, or for the first of its deadlines."""
-        is_served = any(map(self._inboxes.is_served, self._full))
+        is_served = self._inboxes.is_served(self._full)
         needs_extra_place = is_served and self._own._lost is not None
         while True:
             self._wait = wait = Wait()  # before the checks, so that no call of wake is missed
@@ -318,7 +311,7 @@ class InboxWait(contextlib.ExitStack):
         blocks_recipient = self._must_free_limit or (self._has_slot and is_served)
         if blocks_recipient and not self._slot.is_stopped():
             deadlines[_Outcome.YIELDS_SLOT] = self._overdue_at
-        if self._has_slot or self._own.name in self._full:
+        if self._has_slot:
             deadlines[_Outcome.BLOCKED] = self._blocked_at
         return deadlines
 

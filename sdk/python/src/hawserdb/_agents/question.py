@@ -152,15 +152,15 @@ class Questions:
         except HawserError as error:
             if error.code == "message_gone":
                 self._send(to, payload, session)
-            elif error.code == "refused":
+            elif error.code in ("refused", "invalid"):
                 raise
-            # After any other error, such as that of a node before 0.6.0, the caller checks again.
+            # After any other error, the caller checks again.
 
     def _send(self, to: str, payload: bytes, session: str, *, check: bool = False) -> None:
         """Send a question, or only check it. The session id deduplicates the question."""
         headers = {
             "Hawser-Instance": self._own._db.instance,
-            "Asker-Fence": self._own._fence()["Hawser-Fence"],  # older nodes reject Hawser-Fence
+            "Asker-Fence": self._own._fence()["Hawser-Fence"],
             **header_of({ANSWER_TO: self._own.name}),
         }
         query = {"session": session, "sequence": 1, **({"check": "true"} if check else {})}

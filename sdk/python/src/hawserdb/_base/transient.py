@@ -5,8 +5,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import concurrent.futures
 import contextlib
 import errno
 import http.client
@@ -24,8 +22,6 @@ BUSY = frozenset((*NOT_EXECUTED, *range(500, 600))) - {501, 505}
 BROKEN = (
     ConnectionError,
     TimeoutError,
-    asyncio.TimeoutError,
-    concurrent.futures.TimeoutError,
     socket.gaierror,
     ssl.SSLEOFError,
     http.client.IncompleteRead,

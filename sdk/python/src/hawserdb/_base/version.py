@@ -38,7 +38,7 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
 def filter_of(labels: Mapping[str, str] | None) -> dict[str, list[str]]:
     """Encode labels as the query parameters of a filter.
 
-    Only a key with "=" needs the parameter that older nodes reject.
+    Only a key with "=" needs the encoded form.
     """
     query: dict[str, list[str]] = {}
     for key, value in (labels or {}).items():

@@ -57,7 +57,7 @@ class Agenda(Generic[W]):
     def arrival(self) -> float:
         """Return when the oldest unread message arrived, or infinity if there is no such message.
 
-        Workers before 0.4.0 did not record the time, so their messages count as the oldest.
+        A message whose record has no time counts as the oldest.
         """
         inbox = self._journal.about.get("inbox")
         return float(inbox[0].get("sent", 0)) if inbox else math.inf

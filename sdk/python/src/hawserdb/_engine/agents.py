@@ -4,9 +4,8 @@
 """Finds the records of the steps of agents, in format 4.
 
 This is the second invariant of docs/reference/replay.md. The first step of an agent's call selects
-a recorded call, and all later steps get only the records of that call. Keys play no part in this,
-so they stay as releases up to 0.5.0 expect them. The records of those releases name no call, and
-go to the steps with their keys in the order of arrival.
+a recorded call, and all later steps get only the records of that call. Keys play no part in this.
+Stored records that name no call go to the steps with their keys in the order of arrival.
 """
 
 from __future__ import annotations
@@ -91,7 +90,7 @@ class Agents:
         return call.branch if call.outer == self._scope.outer else Branch()
 
     def _ownerless_keys(self, step: AgentStep) -> list[str]:
-        """Return the free records that an earlier release has written under a step's key."""
+        """Return the free records under a step's key that name no call of an agent."""
         if self._ownerless is None:
             self._ownerless = collections.defaultdict(list)
             for key in sorted(self._records, key=self._scope.parse_key):

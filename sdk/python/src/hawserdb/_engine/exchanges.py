@@ -106,7 +106,7 @@ class Exchanges:
 class EqualRequests:
     """Detects that an agent gets the model's response that a parallel agent has recorded.
 
-    This can happen only with the records of releases up to 0.5.0, which name no call of an agent.
+    This can happen only with records that name no call of an agent.
     """
 
     def __init__(self, records: Records) -> None:
@@ -145,7 +145,7 @@ def _labels_of_writer(label: str) -> list[str]:
     """Return the labels under which a branch may have recorded the request of an agent.
 
     With LangSmith before 0.19 and Python before 3.14, LangChain calls each middleware in a nested
-    task. Such a task has a label from BranchLabels, and later releases do not start it.
+    task. Such a task has a label from BranchLabels, and a replay on newer ones does not start it.
     """
     labels = [label]
     for hook in ("awrap_model_call", "awrap_tool_call"):
@@ -162,5 +162,5 @@ def _identity_of(key: str, record: StepRecord) -> Hashable:
     if is_keyless_wait(record):
         return identity_of(record)
     name, mark, number = key.rpartition(" #")
-    may_be_repeat = "repeat" in record or label_of(record) == ANY  # 0.4.0 wrote no flag
+    may_be_repeat = "repeat" in record or label_of(record) == ANY  # no label means no flag
     return (name if may_be_repeat and mark and number.isdigit() else key), record["args"]

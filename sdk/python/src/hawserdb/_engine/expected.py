@@ -395,7 +395,7 @@ def _is_in_same_agent(missed: Missed, step: StepState) -> bool:
         return False
     if "agent" in missed.location:
         return missed.location["agent"]["call"] == step.base["agent"]["call"]
-    return missed.is_answer and "call" in missed.location  # an approval that 0.5.0 has recorded
+    return missed.is_answer and "call" in missed.location  # an approval that names no agent
 
 
 def waive(journal: JournalView, name: str) -> None:

@@ -169,7 +169,7 @@ class Keys:
     def _uses_of(self, key: str) -> _Uses | None:
         """Return the recorded uses of a key, or None if the key has no records."""
         if key not in self._uses and (key in self._records or key in self._repeats):
-            # 0.4.0 did not write the flag "repeat", so consecutive numbers count without it.
+            # A record may lack the flag "repeat", so consecutive numbers count without it.
             candidates = (numbered(key, number) for number in itertools.count(1))
             consecutive = itertools.takewhile(self._records.__contains__, candidates)
             names = {*consecutive, *self._repeats.get(key, ())}

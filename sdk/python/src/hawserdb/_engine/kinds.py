@@ -23,7 +23,7 @@ MISMATCH_ADVICE = (
 
 
 def kind_of(text: str, question: Question) -> str:
-    """Return the kind of a question, which may be empty if an old release wrote the question."""
+    """Return the kind of a question, which may be empty if it was stored without one."""
     return question.get("kind") or question_kind(text, question)
 
 

@@ -20,7 +20,7 @@ MAIN = ""  # the label of the task or thread that executes the workflow's or the
 # as plain threads. Their names begin with this character, and the rest of a name is valid in only
 # one execution.
 UNNUMBERED = "?"
-ANY = "*"  # the label of a record that any task or thread may use; 0.4.0 recorded no labels
+ANY = "*"  # the label of a record that any task or thread may use, or that has no label
 
 
 class Branch(NamedTuple):

@@ -1,13 +1,13 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The replay rules of formats 1 to 3, under which the runs of releases up to 0.3.0 finish.
+"""The replay rules of formats 1 to 3, under which the stored runs of those formats finish.
 
 Recorded steps continue in the order in which they ended, and all other steps follow. A recorded
 step that the workflow does not reach in time loses its turn, and counts as *missing*. Any new step
 may then be that step under another key.
 
-Three rules differ from those of 0.3.0, which gave wrong results in these cases:
+Three rules prevent wrong results:
 
 - A record without a module is ambiguous once two modules define its name, so the run asks.
 - The run asks if the workflow's file and the state of ``self`` or the closure have both changed.
@@ -61,7 +61,7 @@ Queues = dict[tuple[str, ...], collections.deque[str]]
 
 
 def _is_old(record: StepRecord | None) -> bool:
-    """Report whether release 0.1.0 wrote a record."""
+    """Report whether a record has the form of format 1."""
     return record is not None and "lead" not in record
 
 
@@ -301,8 +301,8 @@ class LegacyScope(Scope):
             step.base["origin"] = [op.origin.module, op.origin.state]
         if op.origin.owner:
             step.base["code"] = self.shared.program.digest
-            # Older workers write no digest of the source file into their records, so store a digest
-            # in the run's state as the default for such records.
+            # A stored record may have no digest of the source file, so store a digest in the run's
+            # state as the default for such records.
             self.journal.about.setdefault("file", self.shared.program.digest)
         if op.has_key:
             self.take(step, self._numbered(op.name, op))
@@ -316,14 +316,14 @@ class LegacyScope(Scope):
         if not step.is_passed:
             self.reach(step.key, self.lead(), is_handler=bool(op.handles))
         if _is_old(self.journal.step(step.key)):
-            # The record keeps the form of 0.1.0, so that all replays apply that release's rules to
-            # the same steps.
+            # The record keeps the form of format 1, so that all replays apply that format's rules
+            # to the same steps.
             del step.base["lead"]
 
     def _numbered(self, name: str, op: Operation) -> str:
         """Return the key of a named step. A key that is used again with equal arguments gets " #n".
 
-        In 0.1.0, nested steps had no prefix, and a repeated key referred to the first step.
+        In format 1, nested steps have no prefix, and a repeated key refers to the first step.
         """
         key = name if _is_old(self.journal.step(name)) else self.prefix + name
         running = self.shared.running

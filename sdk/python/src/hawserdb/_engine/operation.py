@@ -69,7 +69,7 @@ class AgentStep(NamedTuple):
 
     call: AgentCall
     name: str  # identifies the step within the call; equal names are counted
-    key: str  # the proposed key of the record, which identifies the step in releases up to 0.5.0
+    key: str  # the proposed key of the record, which identifies it if it names no call
 
 
 @dataclass(slots=True)

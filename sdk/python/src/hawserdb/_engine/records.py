@@ -4,7 +4,7 @@
 """The stored record of one operation, and the predicates for its states.
 
 The field names are a storage format: never rename one, or change its meaning. Every field is
-optional, because earlier releases did not write all of them. A flag is either true or absent.
+optional, because stored runs do not have all of them. A flag is either true or absent.
 A field that is declared as a tuple is a list after a load, so unpack it instead of comparing it.
 """
 
@@ -51,7 +51,7 @@ class Location(TypedDict, total=False):
     # long, plus a grace period, for the workflow to reach it again.
     lead: int
 
-    # Releases up to 0.5.0 did not write the following fields.
+    # Old records lack the following fields.
 
     within: list[str]  # the labels of that branch's ancestors except the main one, nearest first
     # A digest of the key of the last outcome before a question, or before the start of the branch
@@ -97,10 +97,10 @@ class StepRecord(_Nesting, Location, Result, total=False):
     args: str
     fn: str  # the full name of the step's function, or of the child's workflow
     call: bool  # the workflow gave the step no key, so its function and its arguments identify it
-    # The workflow reused a key, so the engine appended " #n"; 0.4.0 did not write this flag.
+    # The workflow reused a key, so the engine appended " #n"; old records lack this flag.
     repeat: bool
     # The key of an equal model request that an agent with the same key made in a parallel branch.
-    # Only 0.5.0 wrote it.
+    # Only old records have it.
     equal_request: str
     # Digests of the values in the objects that a decorated step uses, such as self: Origin.owner
     # and Origin.state.
@@ -113,12 +113,12 @@ class StepRecord(_Nesting, Location, Result, total=False):
     # For a wait without a key: "sleep" or "receive", the seconds (None without a timeout), and
     # whether the seconds are a time since 1970 instead of a duration.
     wait: tuple[str, float | None, bool]
-    line: str  # a digest of the source line of a wait; 0.4.0 did not write it
+    line: str  # a digest of the source line of a wait; old records lack it
     handles: list[str]  # the steps whose errors the workflow was handling at the operation
 
     # Fields of an operation in progress.
 
-    began: str | Literal[True]  # the id of the attempt in progress; 0.1.0 wrote True
+    began: str | Literal[True]  # the id of the attempt in progress; True in format 1
     once: bool  # the step must not be repeated without a person's consent
     timed: bool  # the attempt has a timeout
     failures: int  # counts failed attempts, except one that ends the step; kept in the outcome
@@ -142,7 +142,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
     streamed: int  # how many values the workflow had streamed outside of steps before the error
     unkept: str  # the step has succeeded, and this text explains why its result was not stored
     skipped: list[str]  # the answers that the step's last attempt has missed, or lost to a cancel
-    sent: float  # when the message of a receive arrived, in the cluster's time; absent before 0.4.0
+    sent: float  # when the message of a receive arrived, in the cluster's time; old records lack it
     timed_out: bool  # the receive ended without a message, so the result is its default
     # The step's changes to the context object that an agent framework passes to its tools. A replay
     # skips the step, and applies these changes instead.
@@ -257,7 +257,7 @@ def is_once(record: StepRecord) -> bool:
 def must_not_repeat(record: StepRecord) -> bool:
     """Report whether a step needs a person's consent to run again.
 
-    That is so for a step with ``once=True``. Release 0.1.0 recorded that as ``"began": True``.
+    That is so for a step with ``once=True``. Format 1 records that as ``"began": True``.
     """
     return is_once(record) or record.get("began") is True
 

@@ -31,7 +31,7 @@ class Revision:
             if "sources" in location and location["sources"]["revision"] == self.number:
                 digests.update(location["sources"]["digests"].items())
         matches = [program.digest_of(module) == digest for module, digest in digests]
-        if not self.number:  # releases up to 0.5.0 record only the workflow's own file
+        if not self.number:  # without revisions, a run records only the workflow's own file
             codes = {record["code"] for record in records.values() if "code" in record}
             matches += [code == program.digest for code in codes]
         if locations and not (matches and all(matches)):

@@ -217,9 +217,9 @@ class Scope(abc.ABC):
         return None
 
     def is_in_old_part(self) -> bool:
-        """Report whether the replay has yet to pass steps that release 0.1.0 recorded.
+        """Report whether the replay has yet to pass steps that have records of format 1.
 
-        Until it has, a repeated key refers to the first step with that key, as it did in 0.1.0.
+        Until it has, a repeated key refers to the first step with that key.
         """
         return False
 

@@ -16,10 +16,10 @@ from .records import Attachment, Location, Result, StepRecord
 
 
 class Question(TypedDict, total=False):
-    """A question to a person. Nodes and older clients write answers, so this form is fixed."""
+    """A question to a person. Nodes write answers too, so this form is fixed."""
 
     id: str  # a random id, which distinguishes the question from earlier ones with the same text
-    kind: str  # a constant from kinds.py; absent before 0.4.0
+    kind: str  # a constant from kinds.py; old questions lack it
     reason: str  # why the run has failed, if the question asks whether to retry the run
     missing: Sequence[str]  # the keys of the recorded steps that the changed code has not reached
     choices: Sequence[object]  # the allowed answers as JSON; if absent, any answer is allowed
@@ -87,13 +87,12 @@ class RunState(Result, total=False):
     keywords: Mapping[str, object]  # the workflow's keyword arguments as JSON
     keywords_types: object  # the Python types that are needed to restore the keyword arguments
     binds: bool  # no decorator changes the arguments, so they must fit the function's signature
-    code: str  # the digest of the workflow's source file, in runs that 0.1.0 started
+    code: str  # the digest of the workflow's source file, in runs of format 1
 
     # Fields of a workflow with a concurrency limit or a rate limit.
 
     limit: dict[str, str]  # the labels by which the cluster enforces the limit
     limit_definition: str  # identifies the code from which the field "limit" was computed
-    limit_by_worker: bool  # a worker has queued the run again, with the limit in its own code
     # The time until which the retry of a step waits for the rate limit, or -1 if the run waits for
     # the rate limit in its queue.
     rate_wait: float

@@ -260,7 +260,7 @@ def _deadline(step: StepState) -> Flow[float]:
     record = step.record
     if has_due_time(record):
         return float(record["next"])
-    if has_open_attempt(record):  # before 0.4.0, a sleep made an attempt when its time was up
+    if has_open_attempt(record):  # in old runs, a sleep makes an attempt when its time is up
         return 0.0
     time: Time = yield commands.ReadClock()
     begin = time.now
@@ -507,7 +507,7 @@ def cancel(step: StepState, event: Cancelled) -> None:
     if event.is_recorded:
         _record_cancellation(step, event.stamp)
     record = step.record
-    # has_message would miss the records of earlier releases, which lack the field "receives".
+    # has_message would miss the records that lack the field "receives".
     got_message = step.op.kind is Kind.RECEIVE and has_result(record) and "timed_out" not in record
     if got_message and (step.is_undelivered or is_unseen(record)):
         _return_message(journal, step.key, record)

@@ -44,7 +44,7 @@ class SaveBatcher:
     """Sends a save at once if no request is in flight. Otherwise the save joins the next request.
 
     It has no thread of its own: the thread of the first waiting save sends the request. Each save
-    succeeds or fails on its own. The nodes must be of 0.3.0 or later.
+    succeeds or fails on its own.
     """
 
     def __init__(self, db: Connection) -> None:

@@ -31,7 +31,7 @@ from .._transport.connection import Connection
 
 MAX_PARTS, MAX_PART = 64, 16 << 10  # appends in a request, and bytes of each; a node accepts 1 MiB
 MAX_DELAY = 0.02  # seconds for which a request in flight delays the next one
-ALONE_TIME = 30.0  # seconds without shared requests after a refusal, as by a node of 0.4.0
+ALONE_TIME = 30.0  # seconds without shared requests after a refusal, as by a proxy
 
 log = logging.getLogger("hawserdb")
 

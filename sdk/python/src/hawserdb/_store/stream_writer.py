@@ -362,7 +362,7 @@ class StreamWriter:
                 if hold and rejects_fence(error):
                     # The next attempt raises OwnershipLost, unless the agent is claimed again.
                     hold._lose(error.detail)
-                elif error.retry == "never" or error.code == "unimplemented" or now() >= end:
+                elif error.retry == "never" or now() >= end:
                     raise
                 elif not has_warned:
                     has_warned = True

@@ -203,7 +203,8 @@ class Folder:
                 ) from None
             output = result.stderr.decode(errors="replace").strip()[:200]
             raise Invalid(
-                f"{program} cannot open {self.url}, which needs hawser 0.3.0 or later ({output!r})"
+                f"{program} cannot open {self.url} ({output!r}); "
+                "install the hawser program of this package's release"
             ) from None
         if "code" in info:
             raise from_problem(info)

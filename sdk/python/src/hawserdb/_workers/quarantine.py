@@ -18,7 +18,7 @@ MAX_NAME = 512  # bytes of an agent's name
 def may_be_quarantined(own: Owned) -> bool:
     """Return False if the node has confirmed with the grant that the agent is not quarantined.
 
-    The grant of an older node and the claim of ``hawser agent run`` contain no answer.
+    The claim of ``hawser agent run`` contains no answer.
     """
     return own.hold._grant.get("quarantined") is not False
 

@@ -64,7 +64,7 @@ class HawserSessionService(BaseSessionService):
     ) -> None:
         self._db = _client_at(uri) if uri and hawser is None else client_of(hawser)
         self._prefix = prefix
-        # Only one process may create a session, and released readers cannot parse an empty one.
+        # Only one process may create a session, and readers need its first line.
         self._open = LRUCache(lambda name: Lines(self._db.agent(name), begins_empty=False))
 
     def _name(self, *parts: str) -> str:

@@ -169,13 +169,13 @@ def save_if_unowned(
 ) -> bool:
     """Save a run's next version without taking ownership, and report whether that succeeded.
 
-    It is impossible if the run has an owner or has changed, or if the nodes are older than 0.3.0.
+    It is impossible if the run has an owner or has changed.
     """
     agent._claim_headers = {"Hawser-If-Unowned": "true"}
     try:
         agent._save_encoded(state, _state.JSON, labels=labels, tagging=tagging)
     except HawserError as error:
-        if error.retry != "never":
+        if error.retry != "never" or isinstance(error, Invalid):
             raise
         return False
     finally:

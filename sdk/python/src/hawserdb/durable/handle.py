@@ -130,8 +130,8 @@ class AsyncRunHandle(_Handle, Generic[R]):
 
 
 def handle_as_none(_name: str, value: Any) -> Any:
-    """Replace a run handle by None, in a stored run that workers of 0.2.0 must be able to read.
+    """Replace a run handle by None, in a stored run of format 1 or 2.
 
-    In that release ``start`` returned None, and its workers cannot restore a handle.
+    Those formats have no handles: they record None as the result of ``start``.
     """
     return None if isinstance(value, _Handle) else value

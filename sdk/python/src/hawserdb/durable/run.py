@@ -426,7 +426,7 @@ class Run:
             journal.about.setdefault("cleanup", True)
         elif not self._cleanup:
             log.warning(
-                "on_cancel has no effect in run %r, which was started by a release before 0.3.0",
+                "on_cancel has no effect in run %r, whose stored format has no cleanup steps",
                 self.id,
             )
         token = object()
@@ -438,10 +438,10 @@ class Run:
         return remove
 
     def _is_in_old_part(self) -> bool:
-        """Report whether the replay has yet to reach steps that release 0.1.0 has recorded.
+        """Report whether the replay has yet to reach steps that have records of format 1.
 
-        Until then, framework adapters must perform only the steps that they performed in 0.1.0, so
-        that the replay matches the recorded steps.
+        Until then, framework adapters must perform only the steps of that format, so that
+        the replay matches the recorded steps.
         """
         return self._execution.scope().is_in_old_part()
 

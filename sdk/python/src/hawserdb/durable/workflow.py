@@ -683,7 +683,7 @@ def _save_new_run(
     found = agent.load(default=None)
     if found is not None:
         return found
-    # Nodes before 0.3.0 do not support the request above, so try an ordinary save.
+    # Raise a lasting refusal, such as that of a quota, before a claim leaves a fence on the id.
     with contextlib.suppress(Conflict, Fenced):
         agent.save(state, labels=labels, tags=tags)
         return None
@@ -828,7 +828,7 @@ def workflow(
 def _code_of(function: Callable[..., Any]) -> str:
     """Return a digest of a function's source file, or an empty string if it has no file.
 
-    Release 0.1.0 stored this digest with each run.
+    Each run of format 1 stores this digest.
     """
     try:
         source = pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()

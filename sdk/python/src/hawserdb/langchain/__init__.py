@@ -303,7 +303,7 @@ def _answer(request: ModelRequest[Any], recorded: Any) -> ModelResponse[Any]:
     """Rebuild the model's response from its record."""
     value, wanted = recorded["structured"], request.response_format
     if isinstance(value, dict) and wanted is not None and not isinstance(wanted.schema, dict):
-        value = _state.convert(value, wanted.schema)  # runs of 0.1.0 store the value as JSON
+        value = _state.convert(value, wanted.schema)  # runs of format 1 store the value as JSON
     return ModelResponse(messages_from_dict(recorded["messages"]), value)
 
 

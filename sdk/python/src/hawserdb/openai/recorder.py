@@ -118,7 +118,7 @@ class Recorder:
             step = self._steps.of_tool(tool.name, context.tool_call_id)
             key = step.key
             if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):
-                # Release 0.1.0 has recorded the call.
+                # The call is recorded as one step, as in format 1.
                 result = await as_one_step.on_invoke_tool(context, arguments)
                 # In an old record, None means that the agent had stopped for an approval.
                 if result is not None or run.sync._is_in_old_part():

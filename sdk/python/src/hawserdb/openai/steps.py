@@ -101,7 +101,7 @@ class Steps:
     async def added(
         self, label: str, key: str | AgentStep, call: Callable[[], Any], *args: Any, **policy: Any
     ) -> Any:
-        """Return the result of a step that 0.1.0 did not record.
+        """Return the result of a step that runs of format 1 do not record.
 
         A plain function runs on the event loop, as in the SDK.
         """

@@ -56,7 +56,7 @@ class Request:
     def _restore_order(self, messages: list[ModelMessage]) -> None:
         """Put the last tool results into their recorded order.
 
-        Records of 0.4.0 and earlier releases lack that order.
+        Old records lack that order.
         """
         recorded = Approvals(self.steps.run).next_record(self._key).get("result")
         if not isinstance(recorded, dict):
@@ -119,7 +119,7 @@ class Request:
         return answers[0]
 
     async def _replay(self, outcome: dict[str, Any]) -> ModelResponse:
-        # 0.1.0 recorded only the response.
+        # Format 1 records only the response.
         self._recorded, self._phases = outcome, outcome.get("phases", [{}, {}])
         if self._phases:
             try:

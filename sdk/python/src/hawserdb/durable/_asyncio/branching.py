@@ -305,7 +305,7 @@ def _sorted_futures(fs: Any, timeout: float | None, scope: Attempt | Execution) 
     """Yield futures, and give the consuming thread a new temporary label for each future.
 
     These labels are marked as unstable, because the order is unknown for futures without a name,
-    after a deploy that renames them, and in runs of releases up to 0.5.0.
+    after a deploy that renames them, and in old runs, which do not record it.
     """
     futures = [*dict.fromkeys(fs)]
     sorter = _sorter_of(futures, scope, has_order=_has_order(fs))
@@ -318,7 +318,7 @@ def _sorted_futures(fs: Any, timeout: float | None, scope: Attempt | Execution) 
                 pending.remove(future)
                 with _without_position(scope.labels):
                     yield future
-    except concurrent.futures.TimeoutError:
+    except TimeoutError:
         timeouts.note_wait(_caller, pending, has_timed_out=True)
         raise
 

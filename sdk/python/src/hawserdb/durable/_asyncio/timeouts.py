@@ -46,7 +46,7 @@ def wrap_getter(get: Callable[..., Any], caller: Caller) -> Any:
         has_timed_out = False
         try:
             return get(self, timeout)
-        except concurrent.futures.TimeoutError as error:
+        except TimeoutError as error:
             has_timed_out = error is not getattr(self, "_exception", None)
             raise
         finally:

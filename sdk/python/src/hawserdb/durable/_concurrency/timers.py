@@ -41,7 +41,7 @@ MAX_RECORDED = 10
 # The max number of timers to keep in the run's state, which is sent whole with every save. Beyond
 # that number, expired timers move into the journal record of a step.
 MAX_RECENT = 16
-UNFIRED = " unfired"  # earlier releases look up no such name
+UNFIRED = " unfired"  # a part of stored names
 RECHECK = 0.05  # seconds between two checks whether a paused timer may fire
 
 CallAt = Callable[[float, Callable[[], None]], asyncio.TimerHandle]

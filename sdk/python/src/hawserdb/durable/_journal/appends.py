@@ -92,7 +92,6 @@ class Appender:
 
     def __init__(self) -> None:
         self._chain: list[_Link] = []
-        self._is_supported = True  # false if the nodes are too old to accept appends
 
     def save(
         self,
@@ -105,7 +104,7 @@ class Appender:
         """Save a document as the next version. The errors are those of :meth:`Agent.save`."""
         chain = self._chain
         follows_last_save = chain and chain[-1].number == agent.head and not agent._lost
-        if self._is_supported and follows_last_save and not messages.send:
+        if follows_last_save and not messages.send:
             chain[-1].shared = state.unchanged
             # Append only if at least half of the last version is unchanged. Otherwise send the
             # whole state, because the node can then compute a smaller delta itself.
@@ -117,7 +116,7 @@ class Appender:
                     chain[base].shared = keep
                     del chain[base + 1 :]
                     return self._add(agent.head, state, level)
-                if base == len(chain) - 1 or not self._is_supported:
+                if base == len(chain) - 1:
                     break
                 # The cluster's cleanup of old versions has deleted the base version, and probably
                 # all versions before it. Try again with the newest version as the base.
@@ -183,9 +182,8 @@ class Appender:
             agent._lost = _UnconfirmedSave(agent.head, state.digest().hex(), labels, "", messages)
             raise
         except HawserError as error:
-            if error.code not in ("keyframe_needed", "unimplemented", "not_found"):
+            if error.code not in ("keyframe_needed", "not_found"):
                 raise
-            self._is_supported = error.code == "keyframe_needed"
             return False
         return True
 

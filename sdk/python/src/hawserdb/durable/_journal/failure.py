@@ -108,8 +108,7 @@ def _attributes(error: BaseException) -> Iterator[tuple[str, Any]]:
 
 def members_of(error: BaseException) -> tuple[BaseException, ...]:
     """Return the errors in an exception group."""
-    is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)
-    return tuple(getattr(error, "exceptions", ())) if is_group else ()
+    return error.exceptions if isinstance(error, BaseExceptionGroup) else ()
 
 
 def unpack_error(kept: ErrorRecord) -> BaseException:

@@ -41,7 +41,7 @@ def name_of(function: Any, *, is_portable: bool = False) -> str:
     """Return the full name of a function, as ``module:qualified name``.
 
     The name of a lambda ends with a digest of the names and strings in its code. That digest may
-    differ between Python versions, unless ``is_portable`` is set. Workers of 0.4.0 know only the
+    differ between Python versions, unless ``is_portable`` is set. Stored records also contain the
     digest that is not portable.
     """
     while isinstance(function, functools.partial):

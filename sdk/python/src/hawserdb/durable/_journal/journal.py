@@ -45,11 +45,11 @@ from .pages import MAX_REPEATED, children_in
 from .records import POSITIONS, RecordTable, encode
 
 PREFIX = "runs/"
-FORMAT = 4  # the format of new runs; 0.1.0 wrote format 1, 0.2.0 format 2, and 0.3.0 format 3
-# The value of the field "format" in new runs. It is lower than FORMAT, so that a client that
-# supports only format 3 can still answer and cancel these runs. TAG marks their real format.
+FORMAT = 4  # the format of new runs; stored runs may have formats 1 to 3
+# The value of the field "format" in new runs. Formats 3 and 4 have the same layout, and differ
+# in their replay rules. TAG marks a run of format 4.
 LAYOUT = 3
-TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that older workers skip them
+TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs; workers skip unknown tags
 TAGS = ("v3:", TAG)
 STATUS, WORKFLOW = "run", "workflow"  # the labels with a run's status and its workflow's name
 WAKE = "wake"  # the label with the time at which a paused run continues, in seconds since 1970
@@ -70,7 +70,7 @@ SET_ASIDE = (
 )
 DIED = f"{SET_ASIDE}. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
-# The label of a cancelled run that has no on_cancel steps left. Release 0.2.0 never set it.
+# The label of a cancelled run that has no on_cancel steps left. Old runs may lack it.
 CLEANED = "cleaned"
 UNREAD = "unread"  # the label with the number of unread messages in the state of a finished run
 # The label of a finished child run that names its parent run. Because of this label, the cluster's
@@ -162,9 +162,9 @@ def wake_of(labels: Mapping[str, str]) -> float:
 
 
 def is_old(workflow: str) -> bool:
-    """Report whether release 0.1.0 started a run, given the run's stored workflow name.
+    """Report whether a run has format 1, given the run's stored workflow name.
 
-    That release stores workflow names without their modules, and takes only runs with such names.
+    That format stores workflow names without their modules.
     """
     return ":" not in workflow
 

@@ -26,7 +26,7 @@ def page_of(
 ) -> tuple[str, StepRecord]:
     """Return the key and the value with which a page is stored in the run's field ``steps``.
 
-    The value is marked as an optional step, so that earlier releases ignore it.
+    The value is marked as an optional step, which no replay needs to reach.
     """
     return f"(hawser page {number})", {"optional": True, "page": records, "children": children}
 

@@ -88,8 +88,8 @@ class RecordTable:
     ) -> None:
         """Load the stored fields ``steps`` and ``positions``.
 
-        With ``may_reorder``, records in progress are stored last. Workers of 0.2.0 and earlier
-        releases cannot restore the order from that layout.
+        With ``may_reorder``, records in progress are stored last. Formats 1 and 2 have no field
+        ``positions``, from which to restore the order.
         """
         self._may_reorder = may_reorder
         self._entries: dict[str, _Entry] = {}

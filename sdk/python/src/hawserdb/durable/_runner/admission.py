@@ -11,18 +11,15 @@ from __future__ import annotations
 
 import concurrent.futures
 import threading
-from typing import Final
 
 from ..._base.errors import HawserError, OwnershipLost, rejects_fence
 from ..._engine.state import RunState
 from ..._workers import queue as _queue
-from ..._workers.queue import ADMITTED, CONCURRENCY, DEFINITION, LIMIT, OUTDATED, RATE, Grant
+from ..._workers.queue import ADMITTED, CONCURRENCY, LIMIT, OUTDATED, RATE, Grant
 from .._journal.claim import MAX_PAUSE
 from .._journal.journal import OPEN, PREFIX, Journal, is_retried
 from ..limit import DEFINED, QUEUED, RATE_WAIT, limit_labels
 
-# The journal field that marks a run which a worker has queued again under the worker's own limit.
-BY_WORKER: Final = "limit_by_worker"
 # Under a rate limit, a step's retry asks the cluster for permission this many seconds before its
 # turn is expected. The cluster can reserve a turn up to one second ahead.
 RESERVE = 0.5
@@ -33,10 +30,9 @@ def admit(grant: Grant, journal: Journal, fields: RunState) -> bool:
 
     If it may not, the caller must release the run, which then waits in the queue again. The run's
     stored limit can differ from ``fields``: the client that started the run, or an earlier deploy,
-    may have set another limit or none, and older clients drop the labels that store it.
+    may have set another limit or none.
     """
     about = journal.about
-    was_requeued = about.pop(BY_WORKER, False)
     if about.pop(RATE_WAIT, None) and RATE in grant.version.labels and fields:
         about[RATE_WAIT] = QUEUED
     if not fields:
@@ -44,9 +40,8 @@ def admit(grant: Grant, journal: Journal, fields: RunState) -> bool:
         about.pop(DEFINED, None)
         return True
     about.update(fields)
-    if not _is_counted(grant, journal, was_requeued=was_requeued):
+    if not _is_counted(grant, journal):
         return False
-    about.pop(BY_WORKER, None)
     has_start = about.pop(RATE_WAIT, None) == QUEUED
     rate = about["limit"].get(RATE)
     if rate:
@@ -54,41 +49,18 @@ def admit(grant: Grant, journal: Journal, fields: RunState) -> bool:
     return True
 
 
-def _is_counted(grant: Grant, journal: Journal, *, was_requeued: bool) -> bool:
+def _is_counted(grant: Grant, journal: Journal) -> bool:
     """Have the cluster count the run against the limit in its journal. Report whether it fits."""
     granted = grant.version.labels
     wanted = limit_labels(journal.about, is_retried=is_retried(journal.questions))
-    changed = {name for name in (LIMIT, CONCURRENCY, RATE) if granted.get(name) != wanted.get(name)}
-    if grant.admission == ADMITTED and not changed:
+    is_same = all(granted.get(name) == wanted.get(name) for name in (LIMIT, CONCURRENCY, RATE))
+    if grant.admission == ADMITTED and is_same:
         return True
-    # When a worker of version 0.3.0 takes a retried run from the queue, that counts against the
-    # rate limit. The worker then removes the rate from the run's labels and queues the run again.
-    # Detect that case, so that the run is not counted twice.
-    is_paid = (
-        was_requeued
-        and changed == {RATE}
-        and "starts" in journal.about
-        and not granted.keys() & {RATE, DEFINITION}
-    )
-    if is_paid and _ask(journal, default=True):
-        return True
-    journal.about[BY_WORKER] = True
     journal.save(OPEN)
     if grant.admission == OUTDATED:
         return False  # the run is queued again behind the other runs with its limit key
-    # A cluster below feature level 5 cannot report whether the limit admits the run. A worker then
-    # accepts the limit that another worker has set, because otherwise two workers with different
-    # limits would requeue the run forever.
-    return _ask(journal, default=was_requeued and LIMIT in granted)
-
-
-def _ask(journal: Journal, *, default: bool) -> bool:
-    """Ask the cluster whether the run's limit lets the run execute now.
-
-    Return ``default`` if the cluster's version is too old to answer.
-    """
-    answer = _queue.admit(journal.claim.own, PREFIX[:-1])
-    return answer[0] if answer else default
+    is_admitted, _ = _queue.admit(journal.claim.own, PREFIX[:-1])
+    return is_admitted
 
 
 class Starts:
@@ -109,7 +81,7 @@ class Starts:
             return None
         claim.confirm()
         try:
-            is_granted, seconds = _queue.admit(claim.own, PREFIX[:-1], self._rate) or (True, 0)
+            is_granted, seconds = _queue.admit(claim.own, PREFIX[:-1], self._rate)
         except HawserError as error:
             if not (isinstance(error, OwnershipLost) or rejects_fence(error)):
                 raise

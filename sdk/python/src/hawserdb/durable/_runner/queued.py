@@ -24,9 +24,6 @@ from .._journal.journal import PREFIX, WORKFLOW, wake_of
 from .._journal.wait import newest
 
 WAIT = 5.0  # seconds after which a child that waits for its limit is checked again
-# The error codes that mean that queues cannot be used: the server is too old, or the credentials
-# are restricted to a tenant.
-NO_QUEUES = ("invalid", "unimplemented", "permission_denied")
 
 
 class ChildClaims:
@@ -68,7 +65,7 @@ class ChildClaims:
                     if grants:
                         return grants[0]
             except HawserError as error:
-                if error.code not in NO_QUEUES:
+                if error.code != "permission_denied":  # a tenant's credentials cannot use queues
                     raise
                 self._is_refused = True
                 log.warning(

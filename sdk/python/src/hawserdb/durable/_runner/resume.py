@@ -167,7 +167,7 @@ def _is_own_timeout(function: Callable[..., Any], error: BaseException) -> bool:
 
     Such an error is not retried, because a replay would only raise it again.
     """
-    if type(error) not in (TimeoutError, asyncio.TimeoutError):
+    if type(error) is not TimeoutError:
         return False
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     return frames[-1].f_globals is getattr(inspect.unwrap(function), "__globals__", None)

@@ -23,7 +23,7 @@ EPOCH = datetime.datetime(1970, 1, 1, tzinfo=UTC)
 MICROSECOND = datetime.timedelta(microseconds=1)
 SECOND = datetime.timedelta(seconds=1)
 DAY = datetime.timedelta(days=1)
-UNKNOWN = "unknown"  # stands in for Schedule.text if an earlier release did not store the schedule
+UNKNOWN = "unknown"  # stands in for Schedule.text if the schedule was not stored
 MAX_EXPRESSION = 300  # characters of a stored cron expression, which must fit into a label
 
 

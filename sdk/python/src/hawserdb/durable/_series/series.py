@@ -178,8 +178,7 @@ class Series:
             return timer.ended_at < self._running_since and not has_begun_again
         # A missing timer means that the series was ended, but only if there once was a timer. A
         # worker creates the timer before the first period, so a handled period proves that it
-        # existed. Workers of 0.2.0 are the exception: they save neither a timer nor a period
-        # length.
+        # existed. A record without a period length is the exception: it may never have had a timer.
         has_handled_period = bool(record.length and record.has_period and not record.pending)
         had_timer = record.has_timer or has_handled_period
         return timer.is_missing and had_timer and self._is_starting
@@ -187,7 +186,7 @@ class Series:
     def _first_schedules(
         self, record: SeriesRecord, wake: datetime.datetime | None
     ) -> tuple[Deployed, ...]:
-        """Infer the history of schedules for a record in which an earlier release has stored none.
+        """Infer the history of schedules for a record that has none.
 
         ``wake`` is the time for which the timer of the series is set.
         """

@@ -3,9 +3,8 @@
 
 """The record of a series: the last period that was handled, and the recent schedules.
 
-The record is stored under the name ``runs/<name>``, and workers of every release share it. Workers
-of 0.2.0 reject other keys in its JSON state, so labels hold the further fields. A worker drops the
-labels that its release does not know, and a missing label therefore means "unknown".
+The record is stored under the name ``runs/<name>``. Its JSON state has one key, and labels hold the
+further fields. A missing label means "unknown".
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ MAX_COMPARISONS = 10_000  # bounds the search for a period that two schedules ha
 
 
 class StoredState(TypedDict):
-    """The JSON state of the series' stored record. Workers of 0.2.0 reject any further key."""
+    """The JSON state of the series' stored record."""
 
     started_until: str  # SeriesRecord.until, in ISO 8601
 

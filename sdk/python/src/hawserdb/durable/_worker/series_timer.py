@@ -5,9 +5,8 @@
 
 The timer is a stored record in the workflow's queue. It becomes due when the next period begins.
 
-The timer cannot share the stored record that tracks the progress of the series. Workers of 0.2.0
-drop that record's labels. They also save it without claiming it, which the cluster refuses once a
-record has ever been claimed.
+The timer cannot share the stored record that tracks the progress of the series. Workers save that
+record without claiming it, which the cluster refuses once a record has ever been claimed.
 """
 
 from __future__ import annotations
@@ -64,7 +63,7 @@ class SeriesTimer:
         digest = hashlib.sha256(definition.encode(errors="replace")).hexdigest()[:16]
         self.lock = f"{_lock_prefix(series.name)}/{digest}"
         """The lock that the workers with this definition of the series share."""
-        # The queue topic of release 0.3.0, so that its workers can claim the timer too.
+        # Stored timers have the topic of format 3, whatever the format of their runs.
         self._topic = TAGS[0] + workflow.full_name
         self._advancing = threading.Lock()  # guards the series
         self._advanced_at = EPOCH

@@ -48,8 +48,8 @@ RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after 
 # The next three constants are numbers of postponements, which the cluster counts for each run.
 # A run whose input has unknown classes or fields is left to other workers for about ten minutes.
 DECLINE = 22
-# A run that release 0.1.0 started is postponed for about four seconds, so that a worker with the
-# source file that started the run can take it.
+# A run of format 1 is postponed for about four seconds, so that a worker with the source file
+# that started the run can take it.
 YIELD = 6
 # A run that this worker's code cannot accept is logged at once, after three minutes, and then every
 # 15 minutes.
@@ -144,9 +144,8 @@ class Worker:
 
     def _maintain(self) -> None:
         """Announce this worker's workflows and schedules, and keep the schedules' timers set."""
-        # Wait until the cluster has accepted a request for runs. An old cluster without queues
-        # gives this worker no runs, so the workers of 0.2.0 must remain in charge of the scheduled
-        # runs.
+        # Wait until the cluster has accepted a request for runs. A worker that cannot claim
+        # runs must not announce workflows or schedules.
         concurrent.futures.wait(
             [self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED
         )
@@ -286,14 +285,14 @@ class Worker:
         grant.own._batcher = self._batcher
         journal.adopt(grant)
         if labels.get(STATUS) == CANCELLED and not journal.needs_cleanup:
-            # Finish a cancellation by a client of 0.2.0, or by a process that died halfway.
+            # Finish a cancellation that is stored as begun, as after a crash of its process.
             cancel_children(journal)
             journal.save()
             return 0
         left = wake_of(labels) - self._clock()
         is_early = left > SKEW and LISTEN not in labels
-        # The cluster delivers each waiting run of release 0.1.0 before it is due. That lets this
-        # worker continue a run that 0.1.0 stopped only because its source file had changed.
+        # The cluster delivers each waiting run of format 1 before it is due. That lets this
+        # worker continue a run that has stopped only because its source file had changed.
         if is_early and not _has_stopped_for_file(journal):
             must_postpone = grant.reason == "wake" and (journal.is_old or left < math.inf)
             return left if must_postpone else 0
@@ -370,9 +369,9 @@ def _backoff(grant: Grant) -> float:
 
 
 def _has_stopped_for_file(journal: Journal) -> bool:
-    """Report whether a worker of 0.1.0 has stopped a run because its source file had changed.
+    """Report whether a run of format 1 has stopped because its source file had changed.
 
-    This release compares steps instead of files, so such a run may continue without an answer.
+    A replay compares steps instead of files, so such a run may continue without an answer.
     """
     asked = (kinds.kind_of(text, record) for text, record in journal.questions.items())
     return journal.is_old and "starts" not in journal.about and kinds.CHANGED in asked
