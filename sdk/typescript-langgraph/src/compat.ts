@@ -58,6 +58,7 @@ const breakpointsKey = Symbol("hawserdb breakpoints");
 const wrapped = new WeakSet<object>();
 
 interface Pregel {
+  name?: string | undefined;
   nodes: object;
   config?: RunnableConfig;
   _defaults(config: { interruptBefore?: unknown; interruptAfter?: unknown }): unknown[];
@@ -69,12 +70,15 @@ export class Breakpoints {
   readonly overrides: Side[];
   /** The config from `withConfig`, which the graph adds to every run. */
   readonly defaults: RunnableConfig;
+  /** The graph that runs. */
+  readonly graph: { name?: string | undefined };
   readonly #nodes: object;
   readonly #lists: { [side in Side]: "*" | string[] };
 
   constructor(graph: Pregel, overrides: Side[], lists: { [side in Side]: "*" | string[] }) {
     this.overrides = overrides;
     this.defaults = graph.config ?? {};
+    this.graph = graph;
     this.#nodes = graph.nodes;
     this.#lists = lists;
   }

@@ -14,11 +14,13 @@ import type { RunnableConfig } from "@langchain/core/runnables";
 import { type Checkpoint, type CheckpointTuple, INTERRUPT, maxChannelVersion, RESUME } from "@langchain/langgraph-checkpoint";
 import { inputTask, nullTask, resumeMapKey, resumingKey } from "./compat.js";
 import { CannotResume, ConcurrentRun } from "./errors.js";
+import { checkGraphName, runningName } from "./identity.js";
 import { answeredLabel } from "./questions.js";
 import type { Record, Value } from "./record.js";
 import {
   answersOf,
   type Codec,
+  graphKey,
   isById,
   loadRequest,
   type Request,
@@ -26,6 +28,7 @@ import {
   restore,
   resumedKey,
   unusedAnswers,
+  withGraph,
 } from "./request.js";
 import type { Run } from "./run.js";
 import type { ThreadLog } from "./thread-log.js";
@@ -144,6 +147,7 @@ export class Execution {
     saved: CheckpointTuple | undefined,
   ): Promise<void> {
     const { head } = this.log;
+    checkGraphName(this.log.place.thread, config.configurable?.[graphKey], runningName(config));
     if (!record?.request || !saved || this.run?.isSuperseded) throw this.#overtaken();
     try {
       this.request = await loadRequest(codec, record);
@@ -154,11 +158,13 @@ export class Execution {
       throw error;
     }
     this.#origin = record.id;
-    this.stored = record.request;
-    if (!this.#hasNewAnswer) return;
-    const { replay: _, turn = 0, ...request } = this.request;
-    this.request = { ...request, turn: turn + 1, answers: answersOf(undefined, saved.pendingWrites ?? []) };
-    this.stored = await codec.dump(this.request);
+    const loaded = this.request;
+    this.request = withGraph(loaded, runningName(config)); // adopts the thread
+    if (this.#hasNewAnswer) {
+      const { replay: _, turn = 0, ...request } = this.request;
+      this.request = { ...request, turn: turn + 1, answers: answersOf(undefined, saved.pendingWrites ?? []) };
+    }
+    this.stored = this.request === loaded ? record.request : await codec.dump(this.request);
   }
 
   /** Adds the scope of a starting graph or subgraph to its config. */

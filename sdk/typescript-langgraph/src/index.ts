@@ -9,6 +9,7 @@
 
 export { aes, type Cipher } from "./aes.js";
 export { CannotResume, CheckpointGone, ConcurrentRun } from "./errors.js";
+export type { GraphOptions } from "./identity.js";
 export type { Graph } from "./run.js";
 export { HawserSaver, type HawserSaverOptions } from "./saver.js";
 export { HawserStore, type HawserStoreOptions } from "./store.js";

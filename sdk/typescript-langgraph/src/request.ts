@@ -10,10 +10,16 @@ import type { RunnableConfig } from "@langchain/core/runnables";
 import { type CheckpointPendingWrite, ERROR, INTERRUPT, RESUME } from "@langchain/langgraph-checkpoint";
 import { breakpointsOf, errorPrefix, internalKey, nullTask, type Side, sides } from "./compat.js";
 import { CannotResume } from "./errors.js";
+import { runningName } from "./identity.js";
 import type { Record, Value } from "./record.js";
 
 /** The key in the config of a resumed run that holds the id of its request. */
 export const resumedKey = "__hawser_request";
+/**
+ * The key in `configurable` with the name of a graph. In the config of a resumed run, it names the
+ * graph that may continue the thread. A stored request uses it too, because Python rejects an unknown field.
+ */
+export const graphKey = "__hawser_graph";
 
 const sections = ["configurable", "metadata"] as const;
 const options = { recursion_limit: "recursionLimit", max_concurrency: "maxConcurrency", run_name: "runName" } as const;
@@ -98,7 +104,18 @@ export async function requestOf(given: RunConfig, codec: Codec): Promise<Request
     if (codec.storesContext && (await survives(codec, given.context))) request.context = given.context;
     else noteReplaced("context", given.context, defaults.context);
   }
-  return request;
+  return withGraph(request, runningName(given));
+}
+
+/** Returns the name of a request's graph, if it is known. */
+export function graphOf(request: Request): string | undefined {
+  return request.config?.configurable?.[graphKey] as string | undefined;
+}
+
+/** Returns a request that belongs to the graph with a name. It returns `request` itself if nothing changes. */
+export function withGraph(request: Request, name: string | undefined): Request {
+  if (name === undefined || name === graphOf(request)) return request;
+  return { ...request, config: { ...request.config, configurable: { ...request.config?.configurable, [graphKey]: name } } };
 }
 
 /** Returns the request of a checkpoint, or throws `CannotResume`. */
@@ -114,13 +131,13 @@ export async function loadRequest(codec: Codec, record: Record): Promise<Request
   return request;
 }
 
-/** Returns the config that resumes a request on a thread. */
-export function configFor(request: Request, thread: string): RunnableConfig {
+/** Returns the config with which the graph of a name resumes a request on a thread. */
+export function configFor(request: Request, thread: string, graph: string): RunnableConfig {
   const { configurable = {}, metadata, tags } = request.config ?? {};
   // A fork has another id. Otherwise a number stays a number.
   const threadId = String(configurable.thread_id) === thread ? configurable.thread_id : thread;
   const config: Fields = { metadata, tags, durability: request.durability, context: request.context };
-  config.configurable = { ...configurable, thread_id: threadId, [resumedKey]: request.id };
+  config.configurable = { ...configurable, thread_id: threadId, [resumedKey]: request.id, [graphKey]: graph };
   for (const [name, option] of Object.entries(options)) config[option] = request.config?.[name];
   for (const side of request.overrides ?? []) {
     const names = request.breakpoints?.[side] ?? [];
@@ -160,7 +177,9 @@ export function restore(request: Request, config: RunConfig, isSecret: boolean):
     }
   }
   for (const section of sections) {
-    const stored = Object.entries(request.config?.[section] ?? {}).filter(([key]) => lacks(section, key, true));
+    const stored = Object.entries(request.config?.[section] ?? {}).filter(
+      ([key]) => key !== graphKey && lacks(section, key, true),
+    );
     config[section] = { ...config[section], ...Object.fromEntries(stored) };
   }
   for (const [name, option] of Object.entries(options)) {

@@ -6,13 +6,10 @@
 import { BaseCallbackHandler } from "@langchain/core/callbacks/base";
 import { HawserError } from "hawserdb";
 import type { LeaseTerm, ProcessLease } from "hawserdb/adapter";
-import { labelOf } from "./labels.js";
 import type { Value } from "./record.js";
 import { type Active, type Labels, type Outcome, runningLabels, type TakeoverState } from "./status.js";
 import type { ThreadLog } from "./thread-log.js";
 
-const defaultName = "LangGraph"; // the name of a graph that was compiled without one
-const topicTag = "v2:"; // release 0.3.0 does not claim topics with this tag; it would ignore the run's request
 const noLease = "0".repeat(32); // the id of a lease that is never open
 const retryPause = 1000; // ms between attempts to record the end of a run during an outage
 const maxRetries = 25; // max retries to record a run's end; the process's lease stays open for longer than they take
@@ -31,13 +28,6 @@ export interface Graph {
  */
 export function compiledOf(graph: Graph): { name?: string | undefined; channels?: object; checkpointer?: unknown } {
   return (graph as { graph?: Graph }).graph ?? graph;
-}
-
-/** Returns the topics of the queues for the crashed threads of a graph: of this release, and of 0.3.0. */
-export function topicsOf(graph: Graph): [string, string] {
-  const { name } = compiledOf(graph);
-  const topic = !name || name === defaultName ? "" : labelOf(name);
-  return [topicTag + topic, topic];
 }
 
 /** Returns the outcome of a run that has thrown an error. */

@@ -40,7 +40,7 @@ export function supervisor(saver: HawserSaver, folder: string, dies = "", interr
     .addEdge(START, "plan")
     .addEdge("plan", "research")
     .addEdge("research", "send");
-  return graph.compile({ checkpointer: saver, interruptBefore });
+  return graph.compile({ checkpointer: saver, name: "supervisor", interruptBefore });
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

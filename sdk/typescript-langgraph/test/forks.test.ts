@@ -106,11 +106,12 @@ test.each(["fork", "restorePrefix"] as const)("a subgraph resumes in the copy: %
 
 test("an answer resumes the copy", async () => {
   const graph = echo(saver, () => interrupt("sure?"));
+  graph.name = "asker";
   await graph.invoke(say("go"), at("real"));
   const { head: version } = await hawser.agent(`${prefix}/real`).fork(`${prefix}/trial`);
   await unchanged(hawser, `${prefix}/real`, async () => {
     await hawser.call("POST", `answers/${prefix}/trial`, { body: JSON.stringify({ version, answer: "yes" }) });
-    for await (const config of saver.answered()) {
+    for await (const config of saver.answered(graph)) {
       expect(config.configurable?.thread_id).toBe("trial");
       expect((await graph.invoke(null, config)).log).toEqual(["go", "yes"]);
       break;

@@ -238,9 +238,9 @@ it("people answer interrupts", async () => {
   for (const graph of [inner, new StateGraph(State).addNode("inner", inner.compile()).addEdge(START, "inner")]) {
     const prefix = `graphs-${savers++}`;
     const saver = new HawserSaver({ hawser, prefix });
-    const compiled = graph.compile({ checkpointer: saver });
+    const compiled = graph.compile({ checkpointer: saver, name: "asker" });
     await compiled.invoke({ log: [] }, thread);
-    const answered = saver.answered();
+    const answered = saver.answered(compiled);
     for (const [question, answer] of [
       ["Publish?", "yes"],
       ['{"sure":true}', { sure: 1 }],

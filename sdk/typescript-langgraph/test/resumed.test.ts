@@ -36,7 +36,7 @@ function chain(nodes: { [name: string]: Any }, options: object = {}): Any {
   const builder: Any = new StateGraph(State);
   for (const [name, node] of Object.entries(nodes)) builder.addNode(name, node);
   for (const [i, name] of Object.keys(nodes).entries()) builder.addEdge(Object.keys(nodes)[i - 1] ?? START, name);
-  return builder.compile(options);
+  return builder.compile({ name: "chain", ...options });
 }
 
 /** Returns a node that fails at its first call. */
@@ -57,7 +57,7 @@ async function crash(run: Promise<unknown>, { isOld = false } = {}): Promise<voi
   const stored = unpack(await agent.load<Uint8Array>());
   if (isOld) stored.record.request = undefined;
   const { status: _, ...others } = await labels();
-  const due = { "hawser.queue": prefix, "hawser.lease": "0".repeat(32), ...(!isOld && { "hawser.topic": "v2:" }) };
+  const due = { "hawser.queue": prefix, "hawser.lease": "0".repeat(32), ...(!isOld && { "hawser.topic": "v2:chain" }) };
   await agent.save(pack(stored), { contentType, labels: { ...others, ...due } });
 }
 
@@ -178,7 +178,9 @@ it("keeps the lease while the sibling of a question runs", async () => {
     return { log: [String("hawser.lease" in (await labels()))] };
   };
   const builder = new StateGraph(State).addNode("ask", () => interrupt("sure?")).addNode("slow", slow);
-  const graph = builder.addConditionalEdges(START, () => ["ask", new Send("slow", {})]).compile({ checkpointer: saver });
+  const graph = builder
+    .addConditionalEdges(START, () => ["ask", new Send("slow", {})])
+    .compile({ checkpointer: saver, name: "chain" });
   await saver.track(graph).invoke({ log: [] }, at);
   expect([(await graph.getState(at)).values.log, (await labels()).status]).toEqual([["true"], "waiting"]);
 });
@@ -220,7 +222,7 @@ it("resumes a subgraph that was drained beside a question", async () => {
   };
   builder.addNode("ask", ask).addEdge(START, "ask");
   builder.addNode("inner", chain({ first: () => void control.requestDrain("sigterm"), second: note("second") }));
-  const graph = saver.track(builder.addEdge(START, "inner").compile({ checkpointer: saver }));
+  const graph = saver.track(builder.addEdge(START, "inner").compile({ checkpointer: saver, name: "chain" }));
   const run = graph.invoke({ log: [] }, { ...at, control, callbacks: [{ handleChainError }] });
   await run.catch((error: Error) => expect(error.name).toBe("GraphDrained"));
   expect([calls, (await labels()).status]).toEqual([[], undefined]);
@@ -234,7 +236,7 @@ it("continues an answered thread with its config and breakpoints", async () => {
   await graph.invoke({ log: [] }, { configurable: { thread_id: "t", user: "anna" }, interruptBefore: ["pay"] });
   const { head: version } = await hawser.agent(`${prefix}/t`).show();
   await hawser.call("POST", `answers/${prefix}/t`, { body: JSON.stringify({ version, answer: "yes" }) });
-  for await (const config of saver.answered()) {
+  for await (const config of saver.answered(graph)) {
     for (let i = 0; i < 2; i++) expect((await graph.invoke(null, config)).log).toEqual(["yes", "anna"]);
     break;
   }

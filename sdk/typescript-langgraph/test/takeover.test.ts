@@ -77,9 +77,9 @@ it("yields only the crashed thread as unfinished", async () => {
   const mine = saver();
   const graph = mine.track(supervisor(mine, folder));
   const found: unknown[] = [];
-  for await (const config of mine.unfinished()) found.push(config.configurable?.thread_id);
+  for await (const config of mine.unfinished(graph)) found.push(config.configurable?.thread_id);
   for await (const config of mine.unfinished(graph)) found.push(await mine.own("dies", () => graph.invoke(null, config)));
-  for await (const config of mine.unfinished()) found.push(config);
+  for await (const config of mine.unfinished(graph)) found.push(config);
   expect(found).toEqual(["dies", { rounds: 4 }]);
   expect(calls("dies")).toBe("plan search read read send");
 });
@@ -91,7 +91,7 @@ it("skips a quarantined thread", async () => {
   onTestFinished(() => warn.mockRestore());
   await hawser.call("PUT", `quarantine/${prefix}/dies`, { body: JSON.stringify({ reason: "it spends too much" }) });
   const found: unknown[] = [];
-  for await (const config of mine.unfinished()) found.push(config);
+  for await (const config of mine.unfinished(supervisor(mine, folder))) found.push(config);
   expect(found).toEqual([]);
   expect(warn).toHaveBeenCalledWith(expect.stringContaining("it spends too much"));
 });

@@ -19,7 +19,7 @@ async function answer({ StateGraph, MessagesAnnotation, START, interrupt }: type
   const graph = new StateGraph(MessagesAnnotation)
     .addSequence({ ask: () => ({ messages: [interrupt<string, string>("sure?")] }), pay: () => ({}) })
     .addEdge(START, "ask")
-    .compile({ checkpointer: saver });
+    .compile({ checkpointer: saver, name: "asker" });
   await graph.invoke({ messages: [] }, { configurable: { thread_id: thread }, interruptBefore: ["pay"] });
   const agent = await saver.agent(thread);
   await hawser.call("POST", `answers/${agent.name}`, {
@@ -32,7 +32,7 @@ it("keeps the breakpoints of a call, and declines the thread of another copy of 
   const saver = new HawserSaver({ hawser });
   await answer(createRequire(import.meta.url)("@langchain/langgraph"), saver, "a");
   const graph = await answer(imported, saver, "team/7");
-  for await (const config of saver.answered()) {
+  for await (const config of saver.answered(graph)) {
     await graph.invoke(null, config);
     break;
   }

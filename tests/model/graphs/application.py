@@ -142,7 +142,7 @@ class Application:
         agent = self._saver.agent(request["thread"])
         body = {"version": agent.show().head, "answer": self.input_of(request).resume}
         self._saver.hawser.call("POST", "answers/" + agent.name, body=json.dumps(body).encode())
-        with contextlib.closing(self._saver.answered()) as configs:
+        with contextlib.closing(self._saver.answered(self.graph)) as configs:
             config = next(
                 each
                 for each in configs

@@ -98,7 +98,7 @@ class Module:
 
     def render(self, blocks: list[Part]) -> str:
         plan = self._plan
-        options = "checkpointer=saver" + ", cache=InMemoryCache()" * any(
+        options = 'checkpointer=saver, name="app"' + ", cache=InMemoryCache()" * any(
             part.get("cache") for part in walk(blocks)
         )
         context = self._context_argument()

@@ -25,7 +25,13 @@ from hawserdb import Hawser
 from hawserdb.langgraph import ConcurrentRun, HawserSaver
 
 
-def supervisor(saver: HawserSaver, folder: pathlib.Path, dies: str = "", **options: Any) -> Any:
+def supervisor(
+    saver: HawserSaver,
+    folder: pathlib.Path,
+    dies: str = "",
+    name: str = "supervisor",
+    **options: Any,
+) -> Any:
     """Return a graph with a subagent.
 
     The subagent's second node kills the process if the thread's id starts with ``dies``.
@@ -57,7 +63,7 @@ def supervisor(saver: HawserSaver, folder: pathlib.Path, dies: str = "", **optio
         StateGraph(State)
         .add_sequence(nodes)
         .add_edge(START, "plan")
-        .compile(checkpointer=saver, **options)
+        .compile(checkpointer=saver, name=name, **options)
     )
 
 
@@ -72,7 +78,7 @@ def crash(
     folder: pathlib.Path,
     thread: str,
     how: str = "sync",
-    name: str | None = None,
+    name: str = "supervisor",
 ) -> None:
     """Run a thread until the process dies."""
     saver = HawserSaver(Hawser(url), prefix=prefix, writers="one" if how == "one" else "any")

@@ -61,7 +61,7 @@ def chat(saver, model, is_async=False):
         .add_sequence([("plan", node), ("answer", inner)])
         .add_edge(START, "plan")
     )
-    return outer.compile(checkpointer=saver)
+    return outer.compile(checkpointer=saver, name="chat")
 
 
 def crash(url, prefix):

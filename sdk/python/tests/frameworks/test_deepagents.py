@@ -129,7 +129,7 @@ def test_one_worker_resumes_the_subagent_and_stops_at_the_approval(saver, start,
         killed(start(crash))
         until(lambda: labels(saver, "t").get("status") == "waiting")
     assert labels(saver, "t")["hawser.asks"] == "Approve order? supplier: Nord"
-    assert list(saver.unfinished()) == []
+    assert list(saver.unfinished(buyer(saver, tmp_path))) == []
 
     state = buyer(saver, tmp_path).invoke(
         Command(resume={"decisions": [{"type": "approve"}]}), at()

@@ -369,11 +369,14 @@ def test_people_answer_interrupts(
         StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile() if is_inner else ask
     )
     graph = (
-        StateGraph(Asked).add_node("node", node).add_edge(START, "node").compile(checkpointer=saver)
+        StateGraph(Asked)
+        .add_node("node", node)
+        .add_edge(START, "node")
+        .compile(checkpointer=saver, name="asker")
     )
     config: RunnableConfig = {"configurable": {"thread_id": "1 ö"}}
     graph.invoke({"log": []}, config)
-    answered = HawserSaver(hawser, prefix=saver._prefix).answered()
+    answered = HawserSaver(hawser, prefix=saver._prefix).answered(graph)
     for question, answer in (("Publish?", "yes"), ('{"sure": true}', {"sure": 1.5})):
         (found,) = waiting(saver)
         assert found["text"] == question

@@ -149,7 +149,7 @@ def test_copy_in_another_namespace(hawser, prefix):
 
 def test_an_answer_resumes_the_copy(hawser, prefix):
     saver = HawserSaver(hawser, prefix=prefix)
-    graph = echo(saver, lambda _: {"answer": interrupt("sure?")})
+    graph = echo(saver, lambda _: {"answer": interrupt("sure?")}, name="asker")
     graph.invoke({"messages": []}, at("real"))
     version = hawser.agent(f"{prefix}/real").fork(f"{prefix}/trial").head
     with unchanged(hawser, f"{prefix}/real"):
@@ -158,7 +158,7 @@ def test_an_answer_resumes_the_copy(hawser, prefix):
             f"answers/{prefix}/trial",
             body=json.dumps({"version": version, "answer": "yes"}).encode(),
         )
-        answered = saver.answered()
+        answered = saver.answered(graph)
         config = next(answered)
         answered.close()
         assert config["configurable"]["thread_id"] == "trial"

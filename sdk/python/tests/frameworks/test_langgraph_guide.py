@@ -47,7 +47,9 @@ def test_the_agent_survives_its_crash(
 def test_a_thread_resumes_after_its_answer(hawser: testing.Server, is_owned: bool) -> None:
     prefix = f"asking-{is_owned}"
     saver, config = HawserSaver(hawser, prefix=prefix), {"configurable": {"thread_id": "a"}}
-    graph = builder_of(lambda _: {"messages": [interrupt("Send it?")]}).compile(checkpointer=saver)
+    graph = builder_of(lambda _: {"messages": [interrupt("Send it?")]}).compile(
+        checkpointer=saver, name="asker"
+    )
     block = functools.partial(saver.own, "a") if is_owned else contextlib.nullcontext
     with block():
         graph.invoke({"messages": []}, config)
@@ -59,7 +61,7 @@ def test_a_thread_resumes_after_its_answer(hawser: testing.Server, is_owned: boo
     )
     urllib.request.urlopen(request, timeout=60).close()
     one_answer = types.SimpleNamespace(
-        own=saver.own, answered=lambda: itertools.islice(saver.answered(), 1)
+        own=saver.own, answered=lambda graph: itertools.islice(saver.answered(graph), 1)
     )
     with block():
         exec(blocks("langgraph.md", "python")[-1], {"saver": one_answer, "graph": graph})
@@ -81,6 +83,7 @@ def test_the_other_samples_run(hawser: testing.Server, monkeypatch: pytest.Monke
     exec(blocks("langgraph.md", "python")[0], names)
     names["graph"].invoke({"messages": ["hello"]}, config)
     names["saver"] = names["graph"].checkpointer
+    names["graph"].name = "writer"  # as in the guide's program
     eval(blocks("langgraph.md", "python")[2].partition("#")[0], names).stop()
 
     def run_samples(page: str) -> None:
@@ -90,6 +93,7 @@ def test_the_other_samples_run(hawser: testing.Server, monkeypatch: pytest.Monke
     # LangGraph inspects an embedding function with a deprecated call.
     with pytest.warns(DeprecationWarning, match="asyncio.iscoroutinefunction"):
         run_samples("frameworks/langgraph-memory.md")
+    names["graph"].name = "writer"
     run_samples("reference/langgraph.md")
     assert names["store"].stop_ttl_sweeper()
     assert names["pay"]({}) == {"messages": ["receipt of order-1"]}

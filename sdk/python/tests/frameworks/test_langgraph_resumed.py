@@ -42,7 +42,7 @@ def saver(hawser):
 
 def chain(nodes, checkpointer=None, **options):
     builder = StateGraph(State).add_sequence(list(nodes.items())).add_edge(START, next(iter(nodes)))
-    return builder.compile(checkpointer=checkpointer, **options)
+    return builder.compile(checkpointer=checkpointer, name="chain", **options)
 
 
 def node(calls, name, *, dies=False):
@@ -69,7 +69,7 @@ def make_due(saver, *, is_old=False):
     stored = agent._load(unpack)
     record = dataclasses.replace(stored.record, request=None) if is_old else stored.record
     due = {"hawser.queue": saver._prefix, "hawser.lease": "0" * 32} | (
-        {} if is_old else {"hawser.topic": "v2:"}
+        {} if is_old else {"hawser.topic": "v2:chain"}
     )
     agent._save_encoded(
         pack(stored.place, record, stored.newest, stored.last),
@@ -109,7 +109,7 @@ def test_a_config_keeps_its_breakpoints_outside_the_loop(saver):
     calls = []
     graph = chain({"draft": node(calls, "draft", dies=True), "pay": node(calls, "pay")}, saver)
     crash(graph, {"messages": []}, at(), interrupt_before=["pay"])
-    (config,) = json.loads(json.dumps(list(saver.unfinished())))
+    (config,) = json.loads(json.dumps(list(saver.unfinished(graph))))
     for _ in range(2):
         graph.invoke(None, config)
     assert calls == ["draft", "draft"]
@@ -128,7 +128,7 @@ def test_restores_a_stored_context_and_the_remaining_steps(saver):
         .add_node(work)
         .add_edge(START, "work")
         .add_edge("work", "work")
-        .compile(checkpointer=saver)
+        .compile(checkpointer=saver, name="chain")
     )
     user = uuid.uuid4()
     crash(
@@ -167,7 +167,7 @@ def test_declines_unless_the_program_passes_what_is_not_stored(saver, given):
         ]
     ] == ["crash"]
     make_due(saver)
-    for config in saver.unfinished():
+    for config in saver.unfinished(graph):
         graph.invoke(None, {**config, "configurable": config["configurable"] | given}, **options)
     assert calls == ["work", "work"]
 
@@ -190,7 +190,7 @@ def test_a_default_of_the_graph_does_not_replace_a_value_of_the_call(saver, key,
     with pytest.raises(CannotResume, match=key):
         take_over(saver, graph)
     make_due(saver)
-    for _ in saver.unfinished():
+    for _ in saver.unfinished(graph):
         graph.invoke(None, at(**{key: given}))
     assert seen == [[given, True, pool]] * 2
 
@@ -270,7 +270,7 @@ def test_an_answered_thread_keeps_its_config_and_breakpoints(saver, keeps_config
     graph.invoke({"messages": []}, at(tools=["search"]), interrupt_before=["pay"])
     body = json.dumps({"version": saver.agent("t").show().head, "answer": "yes"}).encode()
     saver.hawser.call("POST", f"answers/{saver._prefix}/t", body=body)
-    with contextlib.closing(saver.answered()) as configs:
+    with contextlib.closing(saver.answered(graph)) as configs:
         config = next(configs)
     assert graph.invoke(None, config if keeps_config else at())["messages"] == ["yes", "search"]
     assert calls == []

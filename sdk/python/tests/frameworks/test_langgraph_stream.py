@@ -50,7 +50,7 @@ def chain(saver, *nodes, channel=add_messages):
         StateGraph(state)
         .add_sequence([(f"node {i}", node) for i, node in enumerate(nodes)])
         .add_edge(START, "node 0")
-        .compile(saver)
+        .compile(saver, name="chain")
     )
 
 

@@ -123,14 +123,14 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path):
     }
     expected |= {"closed": "cancelled", "unread": "cancelled"}
     assert {thread: labels(saver, thread)["status"] for thread in expected} == expected
-    for _ in range(4):  # listing a thread does not count as an attempt
-        assert [config["configurable"]["thread_id"] for config in saver.unfinished()] == ["dies"]
     graph = supervisor(saver, tmp_path)
-    for config in saver.unfinished():
+    for _ in range(4):  # listing a thread does not count as an attempt
+        assert [each["configurable"]["thread_id"] for each in saver.unfinished(graph)] == ["dies"]
+    for config in saver.unfinished(graph):
         assert crashes(saver) == {}
         graph.invoke(None, config)
     assert calls(tmp_path, "dies") == ALL
-    assert list(saver.unfinished()) == []
+    assert list(saver.unfinished(graph)) == []
 
     state = supervisor(HawserSaver(saver.hawser, prefix=saver._prefix), tmp_path).invoke(
         {}, at("dies")
@@ -152,14 +152,15 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path):
     assert graph.get_state(at("dies")).values["messages"] == ["x"]
 
 
-def test_a_quarantined_thread_is_not_unfinished(hawser, saver, start):
+def test_a_quarantined_thread_is_not_unfinished(hawser, saver, start, tmp_path):
+    graph = supervisor(saver, tmp_path)
     killed(start(crashing.stop_in_every_way))
     until(lambda: crashes(saver))
     path = f"quarantine/{saver._prefix}/dies"
     hawser.call("PUT", path, body=b'{"reason": "it spends too much"}')
-    assert list(saver.unfinished()) == []
+    assert list(saver.unfinished(graph)) == []
     hawser.call("DELETE", path, body=b'{"reason": "repaired"}')
-    until(lambda: list(saver.unfinished()))
+    until(lambda: list(saver.unfinished(graph)))
 
 
 def test_a_thread_that_keeps_crashing_is_left_to_a_person(saver, start, tmp_path):
@@ -173,7 +174,7 @@ def test_a_thread_that_keeps_crashing_is_left_to_a_person(saver, start, tmp_path
         "poison": "its process died 4 times at the same step, so it is no longer resumed"
     }
     assert calls(tmp_path, "poison") == ["plan", "search", "read", "read", "read", "read"]
-    assert list(saver.unfinished()) == []
+    assert list(saver.unfinished(supervisor(saver, tmp_path))) == []
 
     # A manual attempt starts a new count, and is taken over in turn.
     killed(start(crashing.crash, "poison", "again"))
@@ -272,7 +273,7 @@ def test_below_level_4_nothing_is_labelled(hawser, monkeypatch):
         for version in hawser.agent(f"{saver._prefix}/t").versions()
     )
     assert saver._monitor.hold is None
-    assert list(saver.unfinished()) == []
+    assert list(saver.unfinished(echo(saver, name="echo"))) == []
 
 
 def test_mistakes_in_run_are_reported(saver, start, tmp_path, caplog):

@@ -9,7 +9,7 @@ import asyncio
 import concurrent.futures
 import inspect
 import logging
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Sequence
 from typing import Any, Self
 
 from langchain_core.runnables import RunnableConfig
@@ -21,7 +21,7 @@ from .._tasks.calls import in_thread
 from .._workers.crashes import Isolation
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
-from ._runs.run import topics_of
+from ._runs.identity import Identity
 from ._runs.takeover import CRASH_RULE, RETRY, Saver, Takeover
 from .compat import check_release
 from .errors import CannotResume, ConcurrentRun
@@ -45,6 +45,7 @@ class Resumer:
         run: Callable[[RunnableConfig], object],
         concurrency: int,
         loop: asyncio.AbstractEventLoop | None,
+        former_names: Sequence[str] = (),
     ) -> None:
         check_release()
         if getattr(getattr(graph, "checkpointer", None), "_logs", None) is not saver._logs:
@@ -55,15 +56,10 @@ class Resumer:
             raise TypeError(f"run must be a function that takes a config, not {type(run).__name__}")
         if loop is None and inspect.iscoroutinefunction(run):
             raise TypeError("run is a coroutine function; use aresume")
-        self._saver, self._graph, self._run, self._concurrency, self._loop = (
-            saver,
-            graph,
-            run,
-            concurrency,
-            loop,
-        )
+        self._identity = Identity(graph, former_names)
+        self._saver, self._run, self._concurrency, self._loop = saver, run, concurrency, loop
         self._claims = ClaimLoop(Claimer(saver.hawser, saver._prefix, saver._ttl))
-        self._topics = [Topic(topic) for topic in topics_of(graph.name)]
+        self._topics = [Topic(topic) for topic in self._identity.topics]
         self._isolation = Isolation(CRASH_RULE)
         self._claiming = in_thread(
             self._claims.run,
@@ -122,7 +118,7 @@ class Resumer:
         self._claims.stop()
 
     def _take_over(self, grant: Grant) -> None:
-        takeover = Takeover(self._saver, grant)
+        takeover = Takeover(self._saver, grant, self._identity)
         try:
             with self._isolation.admit(takeover.crashes):
                 is_stopping = (
@@ -156,13 +152,14 @@ class Resumer:
 
     def _resume(self, takeover: Takeover) -> None:
         name = takeover.grant.own.name
-        unknown = [channel for channel in takeover.channels if channel not in self._graph.channels]
+        unknown = self._identity.missing_channel(takeover.channels)
         if unknown:
             if not takeover.grant.failures:
                 log.warning(
-                    "not resuming %r, because this graph has no channel %r; give each graph a name",
+                    "not resuming %r, because the graph %r has no channel %r",
                     name,
-                    unknown[0],
+                    self._identity.name,
+                    unknown,
                 )
             return
         log.info("resuming %r, whose process has died", name)

@@ -12,7 +12,7 @@ import functools
 import heapq
 import itertools
 import os
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Generator, Iterator, Mapping, Sequence
 from typing import Any, Literal, Self, cast
 
 from langchain_core.runnables import RunnableConfig
@@ -29,7 +29,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from .._adapters.cache import LRUCache
-from .._base.errors import Busy, Invalid, NotFound
+from .._base.errors import Invalid
 from .._base.tags import Tagging
 from .._client.aio import _call, _wait
 from .._client.client import Hawser, client_of
@@ -45,7 +45,6 @@ from ._checkpoints.decode import (
     placeholder_parent,
     tuple_fields,
 )
-from ._checkpoints.interrupts import ANSWERED
 from ._checkpoints.listing import (
     BATCH,
     Carried,
@@ -57,19 +56,19 @@ from ._checkpoints.listing import (
 )
 from ._checkpoints.thread import Change, CheckpointLog, newest_first
 from ._common.connection import Connection, Ready, connect
+from ._runs.answered import answered_threads
+from ._runs.identity import Identity
 from ._runs.monitor import RunMonitor, monitor_of
 from ._runs.ownership import Ownership
 from ._runs.put import FOLLOWS, checkpoint_change, gone_error
-from ._runs.request import Request
-from ._runs.run import Run, run_of, topics_of
+from ._runs.run import Run, run_of
 from ._runs.scope import enter_scope, scope_of, scope_on
-from ._runs.takeover import current_takeover, decline, takeovers
+from ._runs.takeover import Takeover, current_takeover, takeovers
 from ._runs.writes import enqueue_writes
 from ._streams.answers import MESSAGES
 from ._streams.reconcile import Reconciler
 from ._streams.stream import GraphStream
 from .compat import Loop, is_walking, read, starting_run, updated_channels
-from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone
 from .errors import ConcurrentRun as ConcurrentRun
 from .labels import Filter, label_of
@@ -479,39 +478,39 @@ class HawserSaver(BaseCheckpointSaver[str]):
             self._log(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout
         )
 
-    def unfinished(self, graph: Any = None) -> Iterator[RunnableConfig]:
-        """Yield the threads whose process died during a run, and end when none is left.
+    def unfinished(
+        self, graph: Any = None, *, former_names: Sequence[str] = ()
+    ) -> Iterator[RunnableConfig]:
+        """Yield a graph's threads whose process died during a run, and end when none is left.
 
         No other process gets a thread until the loop continues, so resume each thread inside the
         loop::
 
-            for config in saver.unfinished():
+            for config in saver.unfinished(graph):
                 graph.invoke(None, config)
 
         If threads appear to be running, the loop waits ``ttl`` + 1 seconds, in which the lease of a
         dead process expires.
 
         Args:
-            graph: Yield only the threads of graphs with this graph's name. By default all threads
-                are yielded.
+            graph: The graph that continues the threads. It is required, and must have a name.
+            former_names: Earlier names of the graph, as in :meth:`resume`.
 
         Yields:
             The config of the crashed run. A run with this config also gets that run's breakpoints
             and answers, and never passes a breakpoint. It raises :class:`CannotResume` if it lacks
-            a value or a context that is not stored.
-        """
-        with contextlib.closing(takeovers(self, _topics(graph))) as found:
-            for takeover in found:
-                yield takeover.enter()
+            a value or a context that is not stored, and :class:`Invalid` in another graph.
 
-    async def aunfinished(self, graph: Any = None) -> AsyncIterator[RunnableConfig]:
+        Raises:
+            Invalid: The graph is missing, or has no name.
+        """
+        return _configs(takeovers(self, Identity(graph, former_names)))
+
+    def aunfinished(
+        self, graph: Any = None, *, former_names: Sequence[str] = ()
+    ) -> AsyncIterator[RunnableConfig]:
         """Async version of :meth:`unfinished`."""
-        found = takeovers(self, _topics(graph))
-        try:
-            while takeover := await _wait(lambda: next(found, None), lambda: None):
-                yield takeover.enter()
-        finally:
-            await _call(found.close)
+        return _aconfigs(takeovers(self, Identity(graph, former_names)))
 
     def resume(
         self,
@@ -519,6 +518,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         *,
         run: Callable[[RunnableConfig], object] | None = None,
         concurrency: int = CONCURRENCY,
+        former_names: Sequence[str] = (),
     ) -> Resumer:
         """Resume a graph's threads in the background whenever their process dies.
 
@@ -528,21 +528,22 @@ class HawserSaver(BaseCheckpointSaver[str]):
         restored. A resumed run stops as soon as another writer changes its thread.
 
         Args:
-            graph: A graph that was compiled with this saver. Graphs that share a prefix need
-                different names.
+            graph: A graph that was compiled with this saver. Its name identifies its threads, so
+                graphs that share a prefix need different names.
             run: A function that resumes the thread of a config, and can add the ``context`` and the
                 values that are not stored. The default calls ``graph.invoke(None, config)``.
             concurrency: The max number of threads that are resumed at once.
+            former_names: Earlier names of the graph, whose threads it adopts. A graph without a
+                name has the name ``"LangGraph"``.
 
         Returns:
             An object that stops the background work. It is also a context manager.
 
         Raises:
-            Invalid: The graph has another checkpointer, or ``concurrency`` is below 1.
+            Invalid: The graph has no name or another checkpointer, or ``concurrency`` is below 1.
         """
-        return Resumer(
-            self, graph, run or (lambda config: graph.invoke(None, config)), concurrency, None
-        )
+        run = run or (lambda config: graph.invoke(None, config))
+        return Resumer(self, graph, run, concurrency, None, former_names)
 
     def aresume(
         self,
@@ -550,49 +551,37 @@ class HawserSaver(BaseCheckpointSaver[str]):
         *,
         run: Callable[[RunnableConfig], object] | None = None,
         concurrency: int = CONCURRENCY,
+        former_names: Sequence[str] = (),
     ) -> Resumer:
         """Async version of :meth:`resume`.
 
         It calls ``graph.ainvoke`` or ``run`` in the caller's event loop.
         """
         run = run or (lambda config: graph.ainvoke(None, config))
-        return Resumer(self, graph, run, concurrency, asyncio.get_running_loop())
+        return Resumer(self, graph, run, concurrency, asyncio.get_running_loop(), former_names)
 
-    def answered(self) -> Iterator[RunnableConfig]:
-        """Yield the threads whose questions were answered in the console.
+    def answered(
+        self, graph: Any = None, *, former_names: Sequence[str] = ()
+    ) -> Iterator[RunnableConfig]:
+        """Yield a graph's threads whose questions were answered in the console.
 
         The existing ones come first, and then each new one. The graph finds the answer in the
-        thread. The config is that of the run that has asked, as in :meth:`unfinished`. Resume the
-        threads in a single process::
+        thread. Resume the threads of a graph in a single process::
 
-            for config in saver.answered():
+            for config in saver.answered(graph):
                 graph.invoke(None, config)
+
+        Args:
+            graph: The graph that continues the threads. It is required, and must have a name.
+            former_names: Earlier names of the graph, as in :meth:`resume`.
+
+        Yields:
+            The config of the run that has asked, as in :meth:`unfinished`.
+
+        Raises:
+            Invalid: The graph is missing, or has no name.
         """
-        with self.hawser.watch(self._prefix, kinds=["VERSION_SAVED"]) as events:
-            names = (
-                agent.name
-                for agent in self.hawser.agents(self._prefix)
-                if agent.version and ANSWERED in agent.version.labels
-            )
-            saved = (event.name for event in events if event.instance != self.hawser.instance)
-            for name in itertools.chain(names, saved):
-                with contextlib.suppress(NotFound):
-                    version = self.hawser.agent(name).show().version
-                    is_answered = version and ANSWERED in version.labels
-                    place = place_at(self._prefix, name) if is_answered else None
-                    if not version or not place or place.ns:
-                        continue
-                    log = CheckpointLog(self.hawser.agent(name), place)
-                    record = log.read(None)
-                    if not record:
-                        continue
-                    try:
-                        request = Request.load(self.serde, record)
-                    except CannotResume as error:
-                        with contextlib.suppress(Busy):  # the thread's owner continues it
-                            decline(log, version.number, error)
-                    else:
-                        yield request.config_for(log.place.thread)
+        return answered_threads(self, Identity(graph, former_names))
 
     def delete_thread(self, thread_id: str) -> None:
         """Delete all checkpoints of a thread, with those of its subgraphs.
@@ -759,13 +748,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return version_after(current)
 
 
-def _topics(graph: Any) -> tuple[str, ...] | None:
-    """Return the queue topics of a graph's threads, or None for the threads of all graphs."""
-    if graph is None:
-        return None
-    if not hasattr(graph, "name"):
-        raise TypeError(f"graph must be a compiled graph, not {type(graph).__name__}")
-    return topics_of(graph.name)
+def _configs(found: Generator[Takeover]) -> Iterator[RunnableConfig]:
+    with contextlib.closing(found):
+        for takeover in found:
+            yield takeover.enter()
+
+
+async def _aconfigs(found: Generator[Takeover]) -> AsyncIterator[RunnableConfig]:
+    try:
+        while takeover := await _wait(lambda: next(found, None), lambda: None):
+            yield takeover.enter()
+    finally:
+        await _call(found.close)
 
 
 async def _await_saved(log: CheckpointLog, change: Change) -> None:

@@ -34,8 +34,13 @@ from ..compat import (
 from ..errors import CannotResume
 from ..record import Record, Value
 from ..values import dump, load
+from .identity import DEFAULT_NAME
 
 RESUMED_ID = "__hawser_request"  # in the config of a resumed run: the id of its request
+# The key in ``configurable`` with the name of a graph. In the config of a resumed run, it names the
+# graph that may continue the thread. A stored request uses it too, because Python's readers reject
+# an unknown field.
+GRAPH = "__hawser_graph"
 # The key in ``configurable`` that lists the keys that checkpoints must not contain, not even by
 # name.
 UNSTORED = "__hawser_unstored"
@@ -84,6 +89,8 @@ class Request:
 
     It is set if the run started at an explicit checkpoint.
     """
+    graph: str = ""
+    """The name of the run's graph, if it is known."""
 
     @classmethod
     def of(cls, loop: Loop, serde: SerializerProtocol, *, store_context: bool) -> Request:
@@ -118,6 +125,7 @@ class Request:
                 for key in keys
                 if loop.has_default(section, key) and not loop.uses_default(section, key)
             ],
+            graph=loop.name or DEFAULT_NAME,
         )
 
     @classmethod
@@ -128,7 +136,9 @@ class Request:
                 "the run's arguments are unknown, because the saver was of release 0.3.0 or earlier"
             )
         try:
-            return cls(**load(serde, record.request))
+            fields = load(serde, record.request)
+            graph = fields.get("config", {}).get("configurable", {}).pop(GRAPH, "")
+            return cls(**fields, graph=graph)
         except Exception as error:
             raise CannotResume(
                 f"this process cannot decode the run's arguments ({type(error).__name__})"
@@ -136,11 +146,15 @@ class Request:
 
     def dump(self, serde: SerializerProtocol) -> Value:
         """Serialize the fields that are not empty."""
-        return dump(serde, {name: value for name, value in vars(self).items() if value})
+        fields = {name: value for name, value in vars(self).items() if value}
+        if fields.pop("graph", None):
+            configurable = {**self.config.get("configurable", {}), GRAPH: self.graph}
+            fields["config"] = {**self.config, "configurable": configurable}
+        return dump(serde, fields)
 
-    def config_for(self, thread: str) -> RunnableConfig:
-        """Return the config that resumes the request on a thread."""
-        configurable = {**self.config.get("configurable", {}), RESUMED_ID: self.id}
+    def config_for(self, thread: str, graph: str) -> RunnableConfig:
+        """Return the config with which the graph of a name resumes the request on a thread."""
+        configurable = {**self.config.get("configurable", {}), RESUMED_ID: self.id, GRAPH: graph}
         if str(configurable.get("thread_id")) != thread:
             # A fork has another id. An equal id is not replaced, so that a number keeps its type.
             configurable["thread_id"] = thread
