@@ -30,9 +30,11 @@ const pausePerWait = 1000; // ms; above that number, one further message per sec
 const retryPause = 5000; // ms after an error of a background task
 const repairInterval = 3_600_000;
 
-const unnamedWarning =
-  "@hawserdb/workflow: $HAWSER_WORKFLOW_DEPLOYMENT is not set, so after a deploy the new code continues the waiting runs, " +
-  "and may repeat or skip steps such as payments. Set it to the name of this build, such as its commit.";
+const unnamedError =
+  "@hawserdb/workflow: a production server needs the name of its deployment. Without one, new code continues the waiting runs " +
+  "after a deploy, and may repeat or skip steps such as payments. Set $HAWSER_WORKFLOW_DEPLOYMENT to the name of this build, " +
+  `such as its commit. Runs that began without a name belong to the deployment ${defaultDeployment}, so keep a server of their ` +
+  `code with HAWSER_WORKFLOW_DEPLOYMENT=${defaultDeployment} until \`npx hawser-workflow deployments --drained ${defaultDeployment}\` succeeds.`;
 
 /** Options for `createWorld`. */
 export interface WorldOptions {
@@ -46,6 +48,7 @@ export interface WorldOptions {
   /**
    * The name of this immutable build, such as its commit. A run executes only on servers of the
    * deployment that started it. Default: `$HAWSER_WORKFLOW_DEPLOYMENT`, or `hawser` for all builds.
+   * With `NODE_ENV=production`, `start()` rejects a World without a name.
    */
   deployment?: string;
   /**
@@ -100,7 +103,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
 
   async function start(): Promise<void> {
     if (closing.aborted) return;
-    if (!named && process.env.NODE_ENV === "production") console.warn(unnamedWarning);
+    if (!named && isProductionServer()) throw new Error(unnamedError);
     const follower = new Follower({ baseUrl, maxWaiting: Math.max(minWaiting, concurrency), pausePerWait, signal: closed });
     const following = jobs.follow((...args) => follower.offer(...args), closing);
     shutdown.track(following);
@@ -163,6 +166,11 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
       await Promise.all(tasks);
     },
   };
+}
+
+/** Reports whether this process serves in production. `next build` also sets NODE_ENV, and loads the modules of routes. */
+function isProductionServer(): boolean {
+  return process.env.NODE_ENV === "production" && process.env.NEXT_PHASE !== "phase-production-build";
 }
 
 /** Runs a task again after an error, and after the number of ms that it returns, until the signal aborts. */

@@ -78,15 +78,22 @@ test("a name that the queue could not keep apart is refused", async () => {
   }
 });
 
-test("in production, only a server without a deployment warns, once", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
+test("in production, only a server without a deployment refuses to start", async (t) => {
   process.env.NODE_ENV = "production";
-  t.after(() => delete process.env.NODE_ENV);
-  await serve(t, "warning", async () => {}, { deployment: "v1" });
-  assert.equal(warn.mock.callCount(), 0);
-  await (await serve(t, "warning", async () => {})).start();
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(warn.mock.calls[0]?.arguments[0], /HAWSER_WORKFLOW_DEPLOYMENT is not set/);
+  t.after(() => {
+    delete process.env.NODE_ENV;
+    delete process.env.NEXT_PHASE;
+  });
+  const got: string[] = [];
+  const { world } = await listen(t, "production", async () => got.push("unnamed"));
+  await world.queue(queueName, { runId: "open" }); // a script or a route needs no name
+  await assert.rejects(world.start(), /HAWSER_WORKFLOW_DEPLOYMENT=hawser until/);
+  await serve(t, "production", async () => got.push("v1"), { deployment: "v1" });
+  await serve(t, "production", async (runId) => got.push(`hawser ${runId}`), { deployment: "hawser" });
+  await until(() => got.length > 0);
+  assert.deepEqual(got, ["hawser open"]);
+  process.env.NEXT_PHASE = "phase-production-build";
+  await serve(t, "build", async () => {});
 });
 
 test("the latest deployment is the last one that started for the first time, until the command sets it", async (t) => {
