@@ -24,6 +24,11 @@ async def authenticate(authorization: str | None) -> Any:
     return await example.authenticate({"authorization": authorization or ""})
 
 
+@auth.on
+async def share(ctx: Auth.types.AuthContext, value: Any) -> None:
+    """Leave assistants and crons shared, which a project with ``aegra.json`` must declare."""
+
+
 @auth.on.threads
 async def own_threads(ctx: Auth.types.AuthContext, value: Any) -> dict[str, str]:
     if ctx.action == "create":

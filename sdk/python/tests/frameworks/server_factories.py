@@ -117,6 +117,11 @@ def authenticate(authorization):
     return authorization or "ada"
 
 
+@auth.on
+async def share(ctx, value):
+    """Let all users share their data, which a project with ``aegra.json`` must declare."""
+
+
 def tone(_):
     return JSONResponse(get_store().get(("settings",), "tone").value)
 

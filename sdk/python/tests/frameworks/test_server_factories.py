@@ -44,7 +44,7 @@ def test_the_log_has_the_notes(server):
     log = server.log.read_text()
     assert "name in aegra.json has no effect" in log
     assert "Hawser replaces the project's own checkpointer" in log
-    assert "Users can access each other's data in: threads, assistants, crons, store" in log
+    assert "Check that each handler returns a filter for the user" in log
 
 
 @pytest.mark.parametrize(

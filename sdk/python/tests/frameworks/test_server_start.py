@@ -13,6 +13,7 @@ import os
 import pathlib
 import re
 import subprocess
+import textwrap
 from typing import Any
 
 import pytest
@@ -28,7 +29,14 @@ from wait import until
 
 from hawserdb import Invalid
 from hawserdb.dev import binary
-from hawserdb.langgraph.server._project.config import Findings, HeaderPatterns, Http, read_config
+from hawserdb.langgraph.server._project.aegra import HANDLERS
+from hawserdb.langgraph.server._project.config import (
+    CannotStart,
+    Findings,
+    HeaderPatterns,
+    Http,
+    read_config,
+)
 from hawserdb.langgraph.server._project.factory import Factory
 from hawserdb.langgraph.server._startup import log_notes
 
@@ -163,22 +171,39 @@ def test_the_sections_http_and_serde(tmp_path):
     }
 
 
+SIGN_IN = """
+from langgraph_sdk import Auth
+auth = Auth()
+@auth.authenticate
+def check(): return "ada"
+"""
+AUTH = {"path": "./my_auth.py:auth"}
+
+
 @pytest.mark.parametrize(
-    ("handler", "message"),
+    ("handler", "shared"),
     [
-        ("auth.on.threads", "data in: assistants, crons, store;"),
-        ("auth.on", "each handler returns a filter"),
+        ("", r"threads \(read, search, update, delete, create_run\), assistants"),
+        ("@auth.on.threads.read", r"threads \(search,"),
+        ("@auth.on.threads", r"assistants \(.*\), crons \(.*\), store \("),
     ],
 )
-def test_the_note_on_the_isolation_of_aegra(load, caplog, handler, message):  # noqa: F811
-    code = (
-        "from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): "
-        "return 'ada'\n"
-    )
-    code += f"@{handler}\nasync def allow(ctx, value): pass"
-    log_notes(load({"my_auth.py": code, "aegra.json": "{}"}, auth={"path": "./my_auth.py:auth"}))
-    assert message in caplog.text
+def test_a_project_from_aegra_must_not_share_by_default(load, handler, shared):  # noqa: F811
+    code = f"{SIGN_IN}{handler}\nasync def allow(ctx, value): pass"
+    with pytest.raises(CannotStart, match=f"no @auth.on handler covers {shared}"):
+        load({"my_auth.py": code, "aegra.json": "{}"}, auth=AUTH)
+
+
+@pytest.mark.parametrize("handlers", [HANDLERS, "@auth.on\nasync def share(ctx, value): pass"])
+def test_a_project_from_aegra_starts_with_handlers(load, caplog, handlers):  # noqa: F811
+    code = SIGN_IN + textwrap.dedent(handlers)
+    log_notes(load({"my_auth.py": code, "aegra.json": "{}"}, auth=AUTH))
+    assert "each handler returns a filter" in caplog.text
     assert "pass --config aegra.json" in caplog.text
+
+
+def test_another_project_starts_without_handlers(load):  # noqa: F811
+    assert load({"my_auth.py": SIGN_IN}, auth=AUTH).auth
 
 
 def test_the_note_on_a_function_that_imports_another_server(load, caplog):  # noqa: F811

@@ -8,25 +8,19 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import sys
 from typing import Any
 
 from ...errors import Conflict, Fenced, OwnershipLost
 from .._common.recovery import unless_full
 from ._common.log import log
+from ._project.aegra import is_from_aegra
 from ._project.config import AEGRA_FILE
 from ._project.imports import imports_of_other_servers
 from ._project.loader import Project
 from ._resources.state import OWN_TIMEOUT
 from ._storage.records import ASSISTANT_IDS, PREFIX, ServerRecords
-from .compat import handler_of, has_handlers
+from .compat import has_handlers
 
-RESOURCES = {  # the actions that return or change the data of a user
-    "threads": ("read", "search", "update", "delete", "create_run"),
-    "assistants": ("read", "search", "update", "delete"),
-    "crons": ("read", "search", "update", "delete"),
-    "store": ("get", "search", "put", "delete", "list_namespaces"),
-}
 MAX_STALLS = 5  # pauses of a starting process that outlast its claim
 STORAGE = "the server stores all data in Hawser; see HAWSER_URL"
 NO_EFFECT = {  # the documented variables of LangGraph's licensed server, with advice
@@ -72,8 +66,7 @@ def log_notes(project: Project) -> None:
             "all users share all threads, assistants, crons and items, "
             "because auth has no @auth.on handler; add one"
         )
-    has_aegra_file = project.config.is_for_aegra or (project.folder / AEGRA_FILE).exists()
-    if has_aegra_file or "aegra_api" in sys.modules:
+    if is_from_aegra(project.config):
         _log_differences_from_aegra(project)
 
 
@@ -85,30 +78,17 @@ def _log_differences_from_aegra(project: Project) -> None:
             AEGRA_FILE,
             AEGRA_FILE,
         )
-    auth = project.auth
-    if not auth:
+    if not project.auth:
         if (project.folder / "auth.py").exists():
             log.warning(
                 "older releases of Aegra load auth.py and isolate its users, "
                 "but Hawser needs that file in auth.path"
             )
         return
-    shared = [
-        name
-        for name, actions in RESOURCES.items()
-        if not all(handler_of(auth, name, action) for action in actions)
-    ]
-    if shared:
-        names = ", ".join(shared)
-        advice = f"Users can access each other's data in: {names}; add handlers for all actions"
-    else:
-        advice = (
-            "Check that each handler returns a filter for the user, or limits the store's namespace"
-        )
     log.warning(
         "Aegra isolates users by itself, "
-        "but Hawser isolates them only through the filters of @auth.on handlers. %s",
-        advice,
+        "but Hawser isolates them only through the filters of @auth.on handlers. "
+        "Check that each handler returns a filter for the user, or limits the store's namespace"
     )
 
 

@@ -25,6 +25,7 @@ from ..._common.requirements import describe_conflicts
 from ...saver import HawserSaver
 from ...store import HawserStore
 from .._access.auth import check_auth
+from .aegra import check_isolation, is_from_aegra
 from .config import CannotStart, Findings, read_config
 from .defaults import DefaultAssistants
 from .embedder import AsyncEmbedder, is_async
@@ -103,6 +104,9 @@ class Project:
         for name, path in self.paths.items():
             with self._checking(f"graphs.{name}"):
                 self.graphs[name] = self._load_graph(name, path)
+        if self.auth and is_from_aegra(self.config):
+            with self._checking("auth.path"):
+                check_isolation(self.auth)
         with self._checking(ENCRYPTION_KEY):  # last, because a module can load further variables
             if os.environ.get(ENCRYPTION_KEY):
                 raise Invalid(
