@@ -195,7 +195,7 @@ def test_an_asyncio_timeout_waits_for_a_late_answer(program, postponed, call):
 
 
 class Deadline:
-    """A deadline in one execution. Like anyio's, it sets itself again if it fires early."""
+    """A deadline in one execution. It sets itself again if it fires early."""
 
     def __init__(self, about):
         self.time, self.is_over, self.expiry, self.callbacks = 0, False, mock.Mock(), []
@@ -231,7 +231,7 @@ def test_only_a_deadline_that_has_expired_before_overtakes_an_answer(has_expired
 
 
 def test_a_deadline_that_checks_the_clock_does_not_wait_for_its_own_answer(program, postponed):
-    # Like anyio's, this timer sets itself again if the replay fires it before its time.
+    # This timer sets itself again if the replay fires it before its time.
     lines = (
         "async def review():",
         "    loop, over = asyncio.get_running_loop(), asyncio.Event()",

@@ -21,6 +21,7 @@ from .._engine.journal import short_digest
 from .._engine.operation import Origin, Spelling
 from ._asyncio import branching
 from ._asyncio.branching import active_run
+from ._asyncio.plain_threads import context_of_step
 from ._driver.execution import inside, setting
 from ._driver.policy import PAUSE, Policy
 from ._driver.steps import StepCall, flatten
@@ -179,21 +180,21 @@ def _wrap(
 
     @functools.wraps(function)
     async def call_async(*args: Any, **kwargs: Any) -> Any:
-        context = _context_of_run(name)
-        if not context:
-            return await function(*args, **kwargs)
-        run = cast("Run", context[active_run])
-        with setting(active_run, run), setting(inside, context.get(inside)):
-            return await run._perform_async(call_of(run, args, kwargs))
+        with context_of_step(name) as found:
+            if context := _unless_outside(found, name):
+                run = cast("Run", context[active_run])
+                with setting(active_run, run), setting(inside, context.get(inside)):
+                    return await run._perform_async(call_of(run, args, kwargs))
+        return await function(*args, **kwargs)
 
     @functools.wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
-        context = _context_of_run(name)
-        if not context:
-            return function(*args, **kwargs)
-        run = cast("Run", context[active_run])
-        with setting(active_run, run), setting(inside, context.get(inside)):
-            return run._perform(call_of(run, args, kwargs))
+        with context_of_step(name) as found:
+            if context := _unless_outside(found, name):
+                run = cast("Run", context[active_run])
+                with setting(active_run, run), setting(inside, context.get(inside)):
+                    return run._perform(call_of(run, args, kwargs))
+        return function(*args, **kwargs)
 
     is_async = any(map(inspect.iscoroutinefunction, (inspect.unwrap(function), function)))
     wrapper = call_async if is_async else call
@@ -222,9 +223,8 @@ def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
     return short_digest(repr(simple)) if simple else ""
 
 
-def _context_of_run(name: str) -> contextvars.Context | None:
-    """Return the ``contextvars`` context of the run that calls a step, or None outside a run."""
-    context = branching.context_of_run()
+def _unless_outside(context: contextvars.Context | None, name: str) -> contextvars.Context | None:
+    """Return the context of the run that calls a step, or None if the call is outside that run."""
     if context and cast("Run", context[active_run])._is_in_fork():
         if not context.get(inside):
             _warn_of_fork(name)
@@ -245,8 +245,7 @@ def _context_of_run(name: str) -> contextvars.Context | None:
 def _warn_of_thread(name: str) -> None:
     log.warning(
         "step %r was called on a thread that belongs to no run, and is not recorded; "
-        "if a workflow started that thread, use a ThreadPoolExecutor or "
-        "contextvars.copy_context().run",
+        "if a workflow has passed this work to the thread, use a ThreadPoolExecutor instead",
         name,
     )
 

@@ -355,7 +355,7 @@ def _wrap_submit() -> None:
     @functools.wraps(submit)
     def submit_in_run(pool: Any, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         context = context_of_run()
-        if not context or _has_own_interpreters(pool):
+        if not context or has_own_interpreters(pool):
             return submit(pool, function, *args, **kwargs)
         parent, scope = _parent_in(context), current_scope()
         label = parent.begin(*_unwrap_call(function, (*args, kwargs))) if parent else ""
@@ -389,7 +389,7 @@ def _wrap_submit() -> None:
     concurrent.futures.ThreadPoolExecutor.submit = submit_in_run  # type: ignore[method-assign]
 
 
-def _has_own_interpreters(pool: object) -> bool:
+def has_own_interpreters(pool: object) -> bool:
     """Report whether a pool pickles its calls for other interpreters, which know no run."""
     module = sys.modules.get("concurrent.futures.interpreter")
     return isinstance(pool, getattr(module, "InterpreterPoolExecutor", ()))

@@ -9,6 +9,7 @@ import asyncio
 import contextvars
 import weakref
 from collections.abc import Callable
+from typing import Any
 
 from .tasks import awaited_by, branch_of_caller
 
@@ -50,7 +51,20 @@ class OpenTimeout:
     def expire(self, callback: Callable[..., object], *args: object) -> None:
         """Call the timer's callback."""
         self._handle = None
+        _bring_forward(callback)
         callback(*args)
+
+
+def _bring_forward(callback: Callable[..., object]) -> None:
+    """If a callback belongs to a cancel scope of anyio, move that scope's deadline to the present.
+
+    A replay fires a timer by the run's clock, which is ahead of the event loop's clock. anyio
+    compares its deadline with the loop's clock, both to cancel and to raise TimeoutError.
+    """
+    scope: Any = getattr(callback, "__self__", None)
+    is_of_anyio = type(scope).__module__.startswith("anyio.")
+    if is_of_anyio and callback.__name__ == "_timeout":
+        scope.deadline = min(scope.deadline, asyncio.get_running_loop().time())
 
 
 _open: contextvars.ContextVar[tuple[OpenTimeout, ...]] = contextvars.ContextVar(

@@ -179,7 +179,7 @@ class Timers:
     def _repeats_expired(self, when: float) -> bool:
         """Report whether a timer that fired in an earlier execution is setting itself again.
 
-        anyio does so if a replay fires its deadline early.
+        A callback that checks the loop's clock does so if a replay fires it early.
         """
         timer = self._firing
         if timer is None or timer.when != when:

@@ -36,6 +36,7 @@ from ..._store.stream_writer import Halves, Output, encode_chunk
 from .._concurrency.futures import Latch, fire
 from .._concurrency.parking import WorkerSlot
 from .._concurrency.tasks import Tasks
+from .._concurrency.threads import Threads
 from .._concurrency.timers import Timers
 from .._journal.claim import MAX_PAUSE, log
 from .._journal.failure import members_of
@@ -193,6 +194,7 @@ class Execution:
         self.clock = Clock(journal.clock)
         self.timers = Timers(journal.about, journal.steps().values(), self.now)
         self.tasks = Tasks()
+        self.threads = Threads()
         self.branch: object = None  # the task or thread that executes the workflow's function
         # For the tasks and threads that the workflow starts outside of steps.
         self.labels = BranchLabels()

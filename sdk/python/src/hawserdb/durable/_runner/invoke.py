@@ -16,8 +16,10 @@ from typing import Any
 from ..._engine import commands, events, kinds
 from ..._engine.journal import MAX_SHOWN
 from ..._engine.labels import MAIN
+from ..._tasks.calls import in_thread
 from .._asyncio.branching import active_run, wrap_waiting_methods
 from .._asyncio.loops import LoopRunner
+from .._asyncio.plain_threads import wrap_threads
 from .._concurrency.futures import fire
 from .._concurrency.parking import run_of_caller
 from .._concurrency.tasks import branch_of_caller
@@ -33,6 +35,7 @@ from ..stopped import Stopped
 def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunner) -> Any:
     """Call a workflow from its beginning, and return its result."""
     wrap_waiting_methods()
+    wrap_threads()
     about = execution.journal.about
     run, args = Run(execution), execution.restore("input", about)
     if "keywords" in about:
@@ -56,7 +59,10 @@ def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunne
 def _call(function: Callable[..., Any], run: Run, args: list[Any]) -> Any:
     with _ending(run._execution):
         with _unwinding(run._execution):
-            return _checked(run, function(run, *args))
+            result = function(run, *args)
+            if not run._execution.threads.close_if_idle():
+                _close_threads(run._execution)
+            return _checked(run, result)
         with _cleanup_of(run) as steps:
             for step in steps:
                 run._perform(step)
@@ -77,7 +83,10 @@ async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -
     try:
         with _ending(execution):
             with _unwinding(execution):
-                return _checked(run.sync, await function(run, *args))
+                result = await function(run, *args)
+                if not execution.threads.close_if_idle():
+                    await asyncio.wrap_future(in_thread(_close_threads, execution))
+                return _checked(run.sync, result)
             with _cleanup_of(run.sync) as steps:
                 for step in steps:
                     await run.sync._perform_async(step)
@@ -85,6 +94,16 @@ async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -
         awaited.clear()
         await run.sync._scheduler().drain()
     return None
+
+
+def _close_threads(execution: Execution) -> None:
+    """Wait for the steps of the threads that a workflow has not joined before its return."""
+
+    def has_unreached() -> bool:
+        with execution.journal.changing:
+            return bool(execution.replay.root.unreached()) and not execution.closed.done()
+
+    execution.threads.close(has_unreached, execution.replay.shared.settings.grace)
 
 
 def _checked(run: Run, result: Any) -> Any:
