@@ -256,6 +256,18 @@ type Agent struct {
 	// Fenced is set if the agent rejects writes without a fence. A claim sets it, and it stays set
 	// until the agent is explicitly unclaimed.
 	Fenced bool
+	// LastError is nil unless the agent's last step has failed. It needs feature level 11.
+	LastError *LastError
+}
+
+// LastError describes the failure of an agent's last step. The save of a later step removes it.
+type LastError struct {
+	// Text is the redacted error, as one line of at most [MaxProblem] bytes. A truncated text ends with "…".
+	Text string
+	// Instance is the process that ran the step.
+	Instance string
+	// Since is the time of the first of the consecutive failures, and At is the time of the last.
+	Since, At time.Time
 }
 
 // Fence proves that its holder still has a claim or a lock. Tokens are comparable only within one

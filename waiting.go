@@ -39,7 +39,7 @@ const (
 	// WaitingQuarantine is a quarantined agent, which no process may run.
 	WaitingQuarantine
 	// WaitingCrash is an agent whose process died during a run, and that no process has resumed. See
-	// [LabelLease] and [LabelCrashed].
+	// [LabelLease] and [LabelCrashed]. If Number is 0, the agent's step fails, and Text includes its [LastError].
 	WaitingCrash
 )
 

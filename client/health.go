@@ -135,6 +135,22 @@ func (a *Agent) Note(ctx context.Context, kind hawser.EventKind, version uint64,
 	return err
 }
 
+// ReportStepError records cause as the agent's [hawser.LastError], without its recognizable secrets. The runners
+// of package agent call it when a step fails. Below feature level 11, the error matches hawser.ErrUnimplemented.
+func (c *Claim) ReportStepError(ctx context.Context, cause error) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	a := c.agent
+	if cause == nil {
+		return hawser.Errorf(hawser.CodeInvalid, "report step error", a.id.String(), "the error is nil")
+	}
+	text := truncate(config.RedactError(cause.Error()), wire.MaxStepError)
+	req := &hawserv1.ReportStepErrorRequest{Agent: wire.AgentToProto(a.id), Fence: c.grant.GetToken(), Text: text}
+	_, err := hawserv1.NewHealthClient(a.client.change("report step error", a.id.String())).ReportStepError(ctx, req)
+	return err
+}
+
 const (
 	// reportInterval is the maximum interval between renewals that carry reports.
 	reportInterval = time.Second

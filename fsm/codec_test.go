@@ -135,6 +135,7 @@ var (
 		&queue.Claim{Prefix: sampleSave.Agent, Topics: []queue.Topic{{Name: "t", Definition: "new", Others: []string{"old"}}}, Agent: "a"},
 		&queue.Admit{Agent: sampleSave.Agent, Prefix: "p", Fence: 300, Rate: "1/301"},
 		&queue.Postpone{Agent: sampleSave.Agent, Fence: 300, Delay: 301},
+		&claim.ReportStepError{Agent: sampleSave.Agent, Fence: 300, Text: "frozen"},
 		&queue.Serve{Prefix: sampleSave.Agent, WakeLabel: "due"},
 		&queue.Serve{Prefix: sampleSave.Agent, Votes: true},
 		&queue.Serve{Prefix: sampleSave.Agent, Owner: "acme"},

@@ -130,6 +130,7 @@ var commandTypes = [...]struct {
 	85: {table.Level8, newCommand[inbox.EvictSessions]},
 	86: {table.Level8, newCommand[twophase.AcknowledgeUndo]},
 	87: {table.Level8, newCommand[twophase.PermitCommit]},
+	88: {table.Level11, newCommand[claim.ReportStepError]},
 }
 
 func newCommand[T any, P interface {

@@ -145,7 +145,7 @@ func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSu
 			return nil, err
 		}
 	}
-	asks, err := w.headItems(a, owner != nil)
+	asks, err := w.headItems(a, owner)
 	if err != nil {
 		return nil, err
 	}
@@ -189,10 +189,10 @@ func (w *waitingScanner) effects(id hawser.AgentID, owner *claim.Holder) (found 
 
 // headItems returns the crash, the repeated failure or the question of the agent's head version, if
 // any.
-func (w *waitingScanner) headItems(a *table.Agent, isOwned bool) ([]hawser.Waiting, error) {
+func (w *waitingScanner) headItems(a *table.Agent, owner *claim.Holder) ([]hawser.Waiting, error) {
 	id, number := a.ID, a.Live
 	if number == 0 {
-		return nil, nil
+		return w.stepError(a, nil, owner)
 	}
 	version, err := table.ReadVersion(&w.versions, &w.key, id, number)
 	if err != nil {
@@ -202,7 +202,7 @@ func (w *waitingScanner) headItems(a *table.Agent, isOwned bool) ([]hawser.Waiti
 		return nil, table.DamagedKey("record", id, number)
 	}
 	kind, text := hawser.WaitingCrash, alert.CrashText(version)
-	if lease, ok := version.RunLease(); ok && !isOwned && w.tx.State.Level >= table.Level4 {
+	if lease, ok := version.RunLease(); ok && owner == nil && w.tx.State.Level >= table.Level4 {
 		isOpen, err := w.claims.IsOpen(lease)
 		if err != nil {
 			return nil, err
@@ -213,15 +213,31 @@ func (w *waitingScanner) headItems(a *table.Agent, isOwned bool) ([]hawser.Waiti
 	}
 	switch question, asks := alert.Labels(version.Labels).Question(id.Name); {
 	case text != "":
+		if !a.LastError.IsZero() {
+			text += "; last error: " + a.LastError.Text
+		}
 	case asks:
 		kind, text = hawser.WaitingQuestion, question
 	default:
+		if found, err := w.stepError(a, version, owner); err != nil || len(found) > 0 {
+			return found, err
+		}
 		if text, _, err = alert.FailureText(w.tx, a, version); text == "" {
 			return nil, err
 		}
 		number = 0 // workers still retry the agent, so there is no crashed version to roll back
 	}
 	return []hawser.Waiting{{Kind: kind, Agent: id, Number: number, Since: table.Unix(version.Created), Text: text, Instance: version.Instance}}, nil
+}
+
+// stepError returns an item if the agent is stuck at a failing step. head and owner may be nil.
+func (w *waitingScanner) stepError(a *table.Agent, head *table.VersionRecord, owner *claim.Holder) ([]hawser.Waiting, error) {
+	text, err := alert.StepErrorText(w.tx, a, head, owner)
+	if text == "" {
+		return nil, err
+	}
+	last := &a.LastError
+	return []hawser.Waiting{{Kind: hawser.WaitingCrash, Agent: a.ID, Since: table.Unix(last.Since), Text: text, Instance: last.Instance}}, nil
 }
 
 // quarantine returns a [hawser.Waiting] item if the agent's supervisor has quarantined the agent.

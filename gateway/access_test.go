@@ -74,6 +74,7 @@ var samples = map[string]sample{
 	"POST /v1/locks/{name}":         {query: "lease=LEASE"},
 	"DELETE /v1/locks/{name}":       {query: "lease=LEASE"},
 	"POST /v1/queues/claim":         {body: `{"prefix": "plain", "leases": ["LEASE"]}`},
+	"POST /v1/step-errors":          {body: `{"agent": "plain", "fence": "1"}`},
 	"POST /v1/queues/postpone":      {body: `{"agent": "plain", "fence": "1"}`},
 	"POST /v1/queues/admit":         {body: `{"agent": "plain", "fence": "1", "prefix": "plain"}`},
 	"DELETE /v1/queues":             {query: "prefix=plain"},

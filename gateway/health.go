@@ -162,3 +162,20 @@ func (s *Server) anomalies(ctx context.Context, in *anomaliesRequest) (*anomalie
 	}
 	return out, nil
 }
+
+type stepErrorRequest struct {
+	space
+	StepError struct {
+		Agent string         `json:"agent" required:"true" exact:"true"`
+		Fence jsonview.Fence `json:"fence" required:"true" doc:"the fence of the caller's claim"`
+		Text  string         `json:"text" doc:"the error, which the node redacts and truncates to 256 bytes. It is the agent's last_error until a step is saved; needs feature level 11"`
+	} `body:"json"`
+}
+
+func (s *Server) reportStepError(ctx context.Context, in *stepErrorRequest) (*nothing, error) {
+	e := &in.StepError
+	_, err := callNode(ctx, hawserv1.NewHealthClient(s.node).ReportStepError, &hawserv1.ReportStepErrorRequest{
+		Agent: &hawserv1.Agent{Namespace: in.client.Namespace(), Name: e.Agent}, Fence: uint64(e.Fence), Text: e.Text,
+	})
+	return nil, err
+}

@@ -160,6 +160,8 @@ var routes = []route{
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeFenced, hawser.CodeOutcomeUnknown),
 	on("POST", "/v1/vote-failures/{name...}", "ReportFailure", http.StatusNoContent, "Report why an agent cannot vote yet", (*Server).reportFailure,
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeFenced, hawser.CodeOutcomeUnknown, hawser.CodeUnimplemented),
+	on("POST", "/v1/step-errors", "ReportStepError", http.StatusNoContent, "Report the error of a claimed agent's step", (*Server).reportStepError,
+		hawser.CodeFenced, hawser.CodeWrongGeneration, hawser.CodeOutcomeUnknown),
 	on("GET", "/v1/health", "ListHealth", http.StatusOK, "Show the health of agent instances", (*Server).health),
 	on("POST", "/v1/metrics/{name...}", "ObserveMetrics", http.StatusOK, "Record a set of an agent's metrics, and check it for anomalies against earlier sets", (*Server).observeMetrics,
 		hawser.CodeOutcomeUnknown, hawser.CodeStorageFull, hawser.CodeUnimplemented),

@@ -101,8 +101,11 @@ func (r *runner[S]) backoff(ctx, owned context.Context, claim *client.Claim, err
 		r.stalled = err.Error()
 		r.emit(Event{Kind: Stalled, Err: err})
 	}
-	pause := max(backoffAfter(err, withJitter(r.pause)), transient.RetryAfter(err))
-	if async.Sleep(ctx, pause) && effect != nil {
+	retryAt := time.Now().Add(max(backoffAfter(err, withJitter(r.pause)), transient.RetryAfter(err)))
+	if _, isStep := errors.AsType[*StepError](err); isStep && effect == nil && ctx.Err() == nil {
+		reportStepError(ctx, claim, err)
+	}
+	if async.Sleep(ctx, time.Until(retryAt)) && effect != nil {
 		r.awaitResolution(ctx, claim, effect)
 	}
 }

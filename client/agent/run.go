@@ -366,6 +366,7 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	if lost := claim.Err(); lost != nil && err != nil {
 		return joinCause(lost, err)
 	}
+	r.reportFinalError(ctx, claim, err)
 	r.release(ctx, claim)
 	return err
 }

@@ -191,6 +191,7 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 			delay = withJitter(firstRetry) // an outage of the cluster is not the agent's fault
 		}
 		s.reportFailure(ctx, a, delay, err)
+		reportStepError(ctx, a.Claim, err)
 	} else if a.isIgnoring {
 		delay = a.unreadDelay()
 	}

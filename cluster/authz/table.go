@@ -286,6 +286,7 @@ var Table = []Row{
 	listRow[*hawserv1.ListFindingsRequest](hawserv1.Health_ListFindings_FullMethodName),
 	listRow[*hawserv1.ListWaitingRequest](hawserv1.Health_ListWaiting_FullMethodName),
 	agentRow[*hawserv1.NoteRequest](hawserv1.Health_Note_FullMethodName, auth.Write),
+	agentRow[*hawserv1.ReportStepErrorRequest](hawserv1.Health_ReportStepError_FullMethodName, auth.Write),
 	agentRow[*hawserv1.ObserveMetricsRequest](hawserv1.Health_ObserveMetrics_FullMethodName, auth.Write),
 	agentRow[*hawserv1.UsualMetricsRequest](hawserv1.Health_UsualMetrics_FullMethodName, auth.Read),
 	listRow[*hawserv1.WatchRequest](hawserv1.Watch_Watch_FullMethodName),

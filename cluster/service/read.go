@@ -18,7 +18,7 @@ func (s *Service) Show(ctx context.Context, r *hawserv1.ShowRequest) (*hawserv1.
 	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ShowResponse, error) {
 		found, err := q.Agent(agent)
 		if err != nil {
-			return nil, err
+			return nil, explainFirstStep(q.View, agent, err)
 		}
 		resp := &hawserv1.ShowResponse{Header: q.header, Agent: wire.AgentInfoToProto(found)}
 		if r.GetVersion() == 0 {

@@ -136,6 +136,7 @@ func (d *Delete) applyToMissing(c Histories, a *table.Agent) (table.Result, erro
 	if endsClaim {
 		c.Revise()
 		c.MarkDeleted(a)
+		a.ClearLastError()
 		c.Review(table.Review{ID: a.ID})
 		if err := c.Revoke(a, claim.ReasonDeleted); err != nil {
 			return table.Result{}, err
@@ -162,6 +163,7 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 	if err := stream.Erase(c.Tx, a); err != nil {
 		return table.Result{}, err
 	}
+	a.ClearLastError() // before the trash copies the record
 	c.State.Agents--
 	c.Revise()
 	c.MarkDeleted(a)

@@ -103,6 +103,7 @@ func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 			return table.Result{}, err
 		}
 	}
+	a.ClearLastError()
 	a.Deleted, a.Changed = c.State.Time, true // restart the tombstone's retention period, because the purge is remembered at least as long as the tombstone
 	res := c.Result()
 	res.Number = a.Head

@@ -475,6 +475,9 @@ func (c Histories) addVersion(a *table.Agent, rec *table.VersionRecord, forced, 
 	rec.Parent, rec.Epoch = a.Live, a.WriteEpoch
 	rec.Created, rec.Revision = c.State.Time, hawser.Revision(c.State.Revision)
 	a.Live = rec.Number
+	if !keepsLastError(rec) {
+		a.ClearLastError()
+	}
 	a.Versions++
 	a.Stored += rec.Stored
 	c.putDerived(a.ID, rec)

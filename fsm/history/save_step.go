@@ -4,6 +4,7 @@
 package history
 
 import (
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -36,4 +37,14 @@ func (s *Save) forgetCommits(c Histories, a *table.Agent) error {
 		}
 	}
 	return nil
+}
+
+// labelUnfinished is the label of a version that a worker has saved in the middle of a step.
+const labelUnfinished = "hawser.unfinished"
+
+// keepsLastError reports whether the failed step of an agent is still pending after the version rec: rec is a
+// commit, or a worker's save in the middle of the step.
+func keepsLastError(rec *table.VersionRecord) bool {
+	isMidStep := rec.Kind == hawser.RequestSave && rec.Epoch != 0 && rec.Labels[labelUnfinished] != ""
+	return isMidStep || rec.Kind == hawser.RequestTxn
 }

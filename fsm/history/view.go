@@ -36,6 +36,12 @@ func (v *View) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	return v.describe(id, rec)
 }
 
+// LastError returns the error of an agent's last step, or nil. The agent need not have a version.
+func (v *View) LastError(id hawser.AgentID) (*hawser.LastError, error) {
+	rec, err := v.agentOrFloor(id)
+	return rec.LastError.Describe(), err
+}
+
 func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 	if !table.ValidAgent(id) {
 		return table.AgentRecord{}, table.Invalid("agent", "invalid agent name")
@@ -68,6 +74,7 @@ func (v *View) agentOrFloor(id hawser.AgentID) (table.AgentRecord, error) {
 
 func (v *View) describe(id hawser.AgentID, rec table.AgentRecord) (hawser.Agent, error) {
 	a := hawser.Agent{ID: id, Head: rec.Head, Versions: rec.Versions, StoredSize: int64(rec.Stored), CreatedAt: table.Unix(rec.Created), Epoch: rec.Epoch, Fenced: rec.Fenced}
+	a.LastError = rec.LastError.Describe()
 	if rec.Busy {
 		live, err := v.Claims().Owner(&table.Agent{ID: id, AgentRecord: rec})
 		if err != nil {

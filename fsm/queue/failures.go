@@ -36,3 +36,12 @@ func (x Index) VoteFailures(a *table.Agent) (uint64, error) {
 	e, err := x.voteEntry(a)
 	return e.failures, err
 }
+
+// HasFailed reports whether an agent of any queue has a postponement or an expired claim that still counts.
+func (x Index) HasFailed(a *table.Agent) (bool, error) {
+	if !a.Indexed {
+		return false, nil
+	}
+	e, err := x.entry(a.ID)
+	return e.failures > 0, err
+}

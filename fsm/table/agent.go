@@ -84,6 +84,8 @@ type AgentRecord struct {
 	FirstEpoch uint64
 	// Steps is stored from [Level11] on.
 	Steps Steps
+	// LastError is stored from [Level11] on.
+	LastError LastError
 }
 
 // HasPast reports whether the agent has ever used a version number.
@@ -109,9 +111,13 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Uint(&a.Epoch, &a.Queued, &a.Turn, &a.Open, &a.Journal)
 	f.Bool(&a.Fenced)
 	hasSteps := a.Steps != Steps{}
-	Flags(f, &a.Busy, &a.Streaming, &a.Voting, &hasSteps)
+	hasError := !a.LastError.IsZero()
+	Flags(f, &a.Busy, &a.Streaming, &a.Voting, &hasSteps, &hasError)
 	if hasSteps {
 		a.Steps.Fields(f)
+	}
+	if hasError {
+		a.LastError.Fields(f)
 	}
 	isSpared := a.SparedUpTo != 0
 	hasInherited := a.Inherited != 0

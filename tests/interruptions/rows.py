@@ -175,7 +175,10 @@ PROGRAMS = {
     ),
     "serve": Program(
         "serve",
-        Requests("POST queues/claim, POST queues/postpone", "ClaimDue, Postpone"),
+        Requests(
+            "POST queues/claim, POST queues/postpone, POST step-errors",
+            "ClaimDue, Postpone, ReportStepError",
+        ),
         peer=scenes.send_to_crew,
         cue=CLAIM_DUE,
         waits=scenes.TTL,  # the claims in a lost response must expire

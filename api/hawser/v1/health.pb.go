@@ -1278,6 +1278,112 @@ func (x *NoteResponse) GetHeader() *Header {
 	return nil
 }
 
+type ReportStepErrorRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	// The fencing token of the caller's claim.
+	Fence uint64 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	// The error. The node redacts and truncates it.
+	Text          string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportStepErrorRequest) Reset() {
+	*x = ReportStepErrorRequest{}
+	mi := &file_hawser_v1_health_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportStepErrorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportStepErrorRequest) ProtoMessage() {}
+
+func (x *ReportStepErrorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportStepErrorRequest.ProtoReflect.Descriptor instead.
+func (*ReportStepErrorRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReportStepErrorRequest) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *ReportStepErrorRequest) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+func (x *ReportStepErrorRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+type ReportStepErrorResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportStepErrorResponse) Reset() {
+	*x = ReportStepErrorResponse{}
+	mi := &file_hawser_v1_health_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportStepErrorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportStepErrorResponse) ProtoMessage() {}
+
+func (x *ReportStepErrorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportStepErrorResponse.ProtoReflect.Descriptor instead.
+func (*ReportStepErrorResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ReportStepErrorResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
 // MetricSet is one measurement by an agent: 1 to 64 finite numbers, with names of at most 64 bytes.
 type MetricSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1288,7 +1394,7 @@ type MetricSet struct {
 
 func (x *MetricSet) Reset() {
 	*x = MetricSet{}
-	mi := &file_hawser_v1_health_proto_msgTypes[15]
+	mi := &file_hawser_v1_health_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1406,7 @@ func (x *MetricSet) String() string {
 func (*MetricSet) ProtoMessage() {}
 
 func (x *MetricSet) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_health_proto_msgTypes[15]
+	mi := &file_hawser_v1_health_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1419,7 @@ func (x *MetricSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricSet.ProtoReflect.Descriptor instead.
 func (*MetricSet) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_health_proto_rawDescGZIP(), []int{15}
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MetricSet) GetValues() map[string]float64 {
@@ -1334,7 +1440,7 @@ type ObserveMetricsRequest struct {
 
 func (x *ObserveMetricsRequest) Reset() {
 	*x = ObserveMetricsRequest{}
-	mi := &file_hawser_v1_health_proto_msgTypes[16]
+	mi := &file_hawser_v1_health_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1452,7 @@ func (x *ObserveMetricsRequest) String() string {
 func (*ObserveMetricsRequest) ProtoMessage() {}
 
 func (x *ObserveMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_health_proto_msgTypes[16]
+	mi := &file_hawser_v1_health_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1465,7 @@ func (x *ObserveMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveMetricsRequest.ProtoReflect.Descriptor instead.
 func (*ObserveMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_health_proto_rawDescGZIP(), []int{16}
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ObserveMetricsRequest) GetAgent() *Agent {
@@ -1387,7 +1493,7 @@ type ObserveMetricsResponse struct {
 
 func (x *ObserveMetricsResponse) Reset() {
 	*x = ObserveMetricsResponse{}
-	mi := &file_hawser_v1_health_proto_msgTypes[17]
+	mi := &file_hawser_v1_health_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1505,7 @@ func (x *ObserveMetricsResponse) String() string {
 func (*ObserveMetricsResponse) ProtoMessage() {}
 
 func (x *ObserveMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_health_proto_msgTypes[17]
+	mi := &file_hawser_v1_health_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1518,7 @@ func (x *ObserveMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveMetricsResponse.ProtoReflect.Descriptor instead.
 func (*ObserveMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_health_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ObserveMetricsResponse) GetHeader() *Header {
@@ -1442,7 +1548,7 @@ type MetricVerdict struct {
 
 func (x *MetricVerdict) Reset() {
 	*x = MetricVerdict{}
-	mi := &file_hawser_v1_health_proto_msgTypes[18]
+	mi := &file_hawser_v1_health_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1560,7 @@ func (x *MetricVerdict) String() string {
 func (*MetricVerdict) ProtoMessage() {}
 
 func (x *MetricVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_health_proto_msgTypes[18]
+	mi := &file_hawser_v1_health_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1573,7 @@ func (x *MetricVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricVerdict.ProtoReflect.Descriptor instead.
 func (*MetricVerdict) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_health_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MetricVerdict) GetJudged() bool {
@@ -1493,7 +1599,7 @@ type UsualMetricsRequest struct {
 
 func (x *UsualMetricsRequest) Reset() {
 	*x = UsualMetricsRequest{}
-	mi := &file_hawser_v1_health_proto_msgTypes[19]
+	mi := &file_hawser_v1_health_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1611,7 @@ func (x *UsualMetricsRequest) String() string {
 func (*UsualMetricsRequest) ProtoMessage() {}
 
 func (x *UsualMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_health_proto_msgTypes[19]
+	mi := &file_hawser_v1_health_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1624,7 @@ func (x *UsualMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsualMetricsRequest.ProtoReflect.Descriptor instead.
 func (*UsualMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_health_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UsualMetricsRequest) GetAgent() *Agent {
@@ -1539,7 +1645,7 @@ type UsualMetricsResponse struct {
 
 func (x *UsualMetricsResponse) Reset() {
 	*x = UsualMetricsResponse{}
-	mi := &file_hawser_v1_health_proto_msgTypes[20]
+	mi := &file_hawser_v1_health_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1551,7 +1657,7 @@ func (x *UsualMetricsResponse) String() string {
 func (*UsualMetricsResponse) ProtoMessage() {}
 
 func (x *UsualMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_health_proto_msgTypes[20]
+	mi := &file_hawser_v1_health_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1564,7 +1670,7 @@ func (x *UsualMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsualMetricsResponse.ProtoReflect.Descriptor instead.
 func (*UsualMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_health_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UsualMetricsResponse) GetHeader() *Header {
@@ -1686,6 +1792,12 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"generation\x18\x06 \x01(\x04R\n" +
 	"generation\"9\n" +
 	"\fNoteResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"j\n" +
+	"\x16ReportStepErrorRequest\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"D\n" +
+	"\x17ReportStepErrorResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x80\x01\n" +
 	"\tMetricSet\x128\n" +
 	"\x06values\x18\x01 \x03(\v2 .hawser.v1.MetricSet.ValuesEntryR\x06values\x1a9\n" +
@@ -1710,13 +1822,14 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"\x14HEALTH_STATE_UNKNOWN\x10\x00\x12\x1a\n" +
 	"\x16HEALTH_STATE_UNHEALTHY\x10\x01\x12\x1a\n" +
 	"\x16HEALTH_STATE_DEGRADING\x10\x02\x12\x18\n" +
-	"\x14HEALTH_STATE_HEALTHY\x10\x032\xd3\x03\n" +
+	"\x14HEALTH_STATE_HEALTHY\x10\x032\xad\x04\n" +
 	"\x06Health\x12I\n" +
 	"\n" +
 	"ListHealth\x12\x1c.hawser.v1.ListHealthRequest\x1a\x1d.hawser.v1.ListHealthResponse\x12O\n" +
 	"\fListFindings\x12\x1e.hawser.v1.ListFindingsRequest\x1a\x1f.hawser.v1.ListFindingsResponse\x12L\n" +
 	"\vListWaiting\x12\x1d.hawser.v1.ListWaitingRequest\x1a\x1e.hawser.v1.ListWaitingResponse\x127\n" +
-	"\x04Note\x12\x16.hawser.v1.NoteRequest\x1a\x17.hawser.v1.NoteResponse\x12U\n" +
+	"\x04Note\x12\x16.hawser.v1.NoteRequest\x1a\x17.hawser.v1.NoteResponse\x12X\n" +
+	"\x0fReportStepError\x12!.hawser.v1.ReportStepErrorRequest\x1a\".hawser.v1.ReportStepErrorResponse\x12U\n" +
 	"\x0eObserveMetrics\x12 .hawser.v1.ObserveMetricsRequest\x1a!.hawser.v1.ObserveMetricsResponse\x12O\n" +
 	"\fUsualMetrics\x12\x1e.hawser.v1.UsualMetricsRequest\x1a\x1f.hawser.v1.UsualMetricsResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
@@ -1733,89 +1846,95 @@ func file_hawser_v1_health_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_health_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_hawser_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_hawser_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_hawser_v1_health_proto_goTypes = []any{
-	(HealthState)(0),               // 0: hawser.v1.HealthState
-	(*HealthReport)(nil),           // 1: hawser.v1.HealthReport
-	(*Metric)(nil),                 // 2: hawser.v1.Metric
-	(*ListHealthRequest)(nil),      // 3: hawser.v1.ListHealthRequest
-	(*ListHealthResponse)(nil),     // 4: hawser.v1.ListHealthResponse
-	(*InstanceHealth)(nil),         // 5: hawser.v1.InstanceHealth
-	(*HealthResult)(nil),           // 6: hawser.v1.HealthResult
-	(*ListFindingsRequest)(nil),    // 7: hawser.v1.ListFindingsRequest
-	(*ListFindingsResponse)(nil),   // 8: hawser.v1.ListFindingsResponse
-	(*AgentFindings)(nil),          // 9: hawser.v1.AgentFindings
-	(*Finding)(nil),                // 10: hawser.v1.Finding
-	(*ListWaitingRequest)(nil),     // 11: hawser.v1.ListWaitingRequest
-	(*ListWaitingResponse)(nil),    // 12: hawser.v1.ListWaitingResponse
-	(*Waiting)(nil),                // 13: hawser.v1.Waiting
-	(*NoteRequest)(nil),            // 14: hawser.v1.NoteRequest
-	(*NoteResponse)(nil),           // 15: hawser.v1.NoteResponse
-	(*MetricSet)(nil),              // 16: hawser.v1.MetricSet
-	(*ObserveMetricsRequest)(nil),  // 17: hawser.v1.ObserveMetricsRequest
-	(*ObserveMetricsResponse)(nil), // 18: hawser.v1.ObserveMetricsResponse
-	(*MetricVerdict)(nil),          // 19: hawser.v1.MetricVerdict
-	(*UsualMetricsRequest)(nil),    // 20: hawser.v1.UsualMetricsRequest
-	(*UsualMetricsResponse)(nil),   // 21: hawser.v1.UsualMetricsResponse
-	nil,                            // 22: hawser.v1.MetricSet.ValuesEntry
-	(*Agent)(nil),                  // 23: hawser.v1.Agent
-	(*durationpb.Duration)(nil),    // 24: google.protobuf.Duration
-	(*Header)(nil),                 // 25: hawser.v1.Header
-	(*timestamppb.Timestamp)(nil),  // 26: google.protobuf.Timestamp
-	(*ReadOptions)(nil),            // 27: hawser.v1.ReadOptions
+	(HealthState)(0),                // 0: hawser.v1.HealthState
+	(*HealthReport)(nil),            // 1: hawser.v1.HealthReport
+	(*Metric)(nil),                  // 2: hawser.v1.Metric
+	(*ListHealthRequest)(nil),       // 3: hawser.v1.ListHealthRequest
+	(*ListHealthResponse)(nil),      // 4: hawser.v1.ListHealthResponse
+	(*InstanceHealth)(nil),          // 5: hawser.v1.InstanceHealth
+	(*HealthResult)(nil),            // 6: hawser.v1.HealthResult
+	(*ListFindingsRequest)(nil),     // 7: hawser.v1.ListFindingsRequest
+	(*ListFindingsResponse)(nil),    // 8: hawser.v1.ListFindingsResponse
+	(*AgentFindings)(nil),           // 9: hawser.v1.AgentFindings
+	(*Finding)(nil),                 // 10: hawser.v1.Finding
+	(*ListWaitingRequest)(nil),      // 11: hawser.v1.ListWaitingRequest
+	(*ListWaitingResponse)(nil),     // 12: hawser.v1.ListWaitingResponse
+	(*Waiting)(nil),                 // 13: hawser.v1.Waiting
+	(*NoteRequest)(nil),             // 14: hawser.v1.NoteRequest
+	(*NoteResponse)(nil),            // 15: hawser.v1.NoteResponse
+	(*ReportStepErrorRequest)(nil),  // 16: hawser.v1.ReportStepErrorRequest
+	(*ReportStepErrorResponse)(nil), // 17: hawser.v1.ReportStepErrorResponse
+	(*MetricSet)(nil),               // 18: hawser.v1.MetricSet
+	(*ObserveMetricsRequest)(nil),   // 19: hawser.v1.ObserveMetricsRequest
+	(*ObserveMetricsResponse)(nil),  // 20: hawser.v1.ObserveMetricsResponse
+	(*MetricVerdict)(nil),           // 21: hawser.v1.MetricVerdict
+	(*UsualMetricsRequest)(nil),     // 22: hawser.v1.UsualMetricsRequest
+	(*UsualMetricsResponse)(nil),    // 23: hawser.v1.UsualMetricsResponse
+	nil,                             // 24: hawser.v1.MetricSet.ValuesEntry
+	(*Agent)(nil),                   // 25: hawser.v1.Agent
+	(*durationpb.Duration)(nil),     // 26: google.protobuf.Duration
+	(*Header)(nil),                  // 27: hawser.v1.Header
+	(*timestamppb.Timestamp)(nil),   // 28: google.protobuf.Timestamp
+	(*ReadOptions)(nil),             // 29: hawser.v1.ReadOptions
 }
 var file_hawser_v1_health_proto_depIdxs = []int32{
-	23, // 0: hawser.v1.HealthReport.agent:type_name -> hawser.v1.Agent
-	24, // 1: hawser.v1.HealthReport.limit:type_name -> google.protobuf.Duration
-	24, // 2: hawser.v1.HealthReport.took:type_name -> google.protobuf.Duration
+	25, // 0: hawser.v1.HealthReport.agent:type_name -> hawser.v1.Agent
+	26, // 1: hawser.v1.HealthReport.limit:type_name -> google.protobuf.Duration
+	26, // 2: hawser.v1.HealthReport.took:type_name -> google.protobuf.Duration
 	2,  // 3: hawser.v1.HealthReport.metrics:type_name -> hawser.v1.Metric
-	25, // 4: hawser.v1.ListHealthResponse.header:type_name -> hawser.v1.Header
+	27, // 4: hawser.v1.ListHealthResponse.header:type_name -> hawser.v1.Header
 	5,  // 5: hawser.v1.ListHealthResponse.instances:type_name -> hawser.v1.InstanceHealth
 	1,  // 6: hawser.v1.InstanceHealth.report:type_name -> hawser.v1.HealthReport
 	0,  // 7: hawser.v1.InstanceHealth.state:type_name -> hawser.v1.HealthState
 	0,  // 8: hawser.v1.InstanceHealth.trend:type_name -> hawser.v1.HealthState
-	24, // 9: hawser.v1.InstanceHealth.age:type_name -> google.protobuf.Duration
-	24, // 10: hawser.v1.InstanceHealth.idle:type_name -> google.protobuf.Duration
+	26, // 9: hawser.v1.InstanceHealth.age:type_name -> google.protobuf.Duration
+	26, // 10: hawser.v1.InstanceHealth.idle:type_name -> google.protobuf.Duration
 	6,  // 11: hawser.v1.InstanceHealth.results:type_name -> hawser.v1.HealthResult
-	24, // 12: hawser.v1.HealthResult.age:type_name -> google.protobuf.Duration
-	24, // 13: hawser.v1.HealthResult.took:type_name -> google.protobuf.Duration
-	25, // 14: hawser.v1.ListFindingsResponse.header:type_name -> hawser.v1.Header
+	26, // 12: hawser.v1.HealthResult.age:type_name -> google.protobuf.Duration
+	26, // 13: hawser.v1.HealthResult.took:type_name -> google.protobuf.Duration
+	27, // 14: hawser.v1.ListFindingsResponse.header:type_name -> hawser.v1.Header
 	9,  // 15: hawser.v1.ListFindingsResponse.agents:type_name -> hawser.v1.AgentFindings
-	23, // 16: hawser.v1.AgentFindings.agent:type_name -> hawser.v1.Agent
+	25, // 16: hawser.v1.AgentFindings.agent:type_name -> hawser.v1.Agent
 	10, // 17: hawser.v1.AgentFindings.findings:type_name -> hawser.v1.Finding
-	26, // 18: hawser.v1.Finding.since:type_name -> google.protobuf.Timestamp
-	27, // 19: hawser.v1.ListWaitingRequest.read:type_name -> hawser.v1.ReadOptions
-	25, // 20: hawser.v1.ListWaitingResponse.header:type_name -> hawser.v1.Header
+	28, // 18: hawser.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	29, // 19: hawser.v1.ListWaitingRequest.read:type_name -> hawser.v1.ReadOptions
+	27, // 20: hawser.v1.ListWaitingResponse.header:type_name -> hawser.v1.Header
 	13, // 21: hawser.v1.ListWaitingResponse.waiting:type_name -> hawser.v1.Waiting
-	23, // 22: hawser.v1.Waiting.agent:type_name -> hawser.v1.Agent
-	26, // 23: hawser.v1.Waiting.since:type_name -> google.protobuf.Timestamp
-	23, // 24: hawser.v1.NoteRequest.agent:type_name -> hawser.v1.Agent
-	25, // 25: hawser.v1.NoteResponse.header:type_name -> hawser.v1.Header
-	22, // 26: hawser.v1.MetricSet.values:type_name -> hawser.v1.MetricSet.ValuesEntry
-	23, // 27: hawser.v1.ObserveMetricsRequest.agent:type_name -> hawser.v1.Agent
-	16, // 28: hawser.v1.ObserveMetricsRequest.sets:type_name -> hawser.v1.MetricSet
-	25, // 29: hawser.v1.ObserveMetricsResponse.header:type_name -> hawser.v1.Header
-	19, // 30: hawser.v1.ObserveMetricsResponse.verdicts:type_name -> hawser.v1.MetricVerdict
-	23, // 31: hawser.v1.UsualMetricsRequest.agent:type_name -> hawser.v1.Agent
-	25, // 32: hawser.v1.UsualMetricsResponse.header:type_name -> hawser.v1.Header
-	16, // 33: hawser.v1.UsualMetricsResponse.sets:type_name -> hawser.v1.MetricSet
-	3,  // 34: hawser.v1.Health.ListHealth:input_type -> hawser.v1.ListHealthRequest
-	7,  // 35: hawser.v1.Health.ListFindings:input_type -> hawser.v1.ListFindingsRequest
-	11, // 36: hawser.v1.Health.ListWaiting:input_type -> hawser.v1.ListWaitingRequest
-	14, // 37: hawser.v1.Health.Note:input_type -> hawser.v1.NoteRequest
-	17, // 38: hawser.v1.Health.ObserveMetrics:input_type -> hawser.v1.ObserveMetricsRequest
-	20, // 39: hawser.v1.Health.UsualMetrics:input_type -> hawser.v1.UsualMetricsRequest
-	4,  // 40: hawser.v1.Health.ListHealth:output_type -> hawser.v1.ListHealthResponse
-	8,  // 41: hawser.v1.Health.ListFindings:output_type -> hawser.v1.ListFindingsResponse
-	12, // 42: hawser.v1.Health.ListWaiting:output_type -> hawser.v1.ListWaitingResponse
-	15, // 43: hawser.v1.Health.Note:output_type -> hawser.v1.NoteResponse
-	18, // 44: hawser.v1.Health.ObserveMetrics:output_type -> hawser.v1.ObserveMetricsResponse
-	21, // 45: hawser.v1.Health.UsualMetrics:output_type -> hawser.v1.UsualMetricsResponse
-	40, // [40:46] is the sub-list for method output_type
-	34, // [34:40] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	25, // 22: hawser.v1.Waiting.agent:type_name -> hawser.v1.Agent
+	28, // 23: hawser.v1.Waiting.since:type_name -> google.protobuf.Timestamp
+	25, // 24: hawser.v1.NoteRequest.agent:type_name -> hawser.v1.Agent
+	27, // 25: hawser.v1.NoteResponse.header:type_name -> hawser.v1.Header
+	25, // 26: hawser.v1.ReportStepErrorRequest.agent:type_name -> hawser.v1.Agent
+	27, // 27: hawser.v1.ReportStepErrorResponse.header:type_name -> hawser.v1.Header
+	24, // 28: hawser.v1.MetricSet.values:type_name -> hawser.v1.MetricSet.ValuesEntry
+	25, // 29: hawser.v1.ObserveMetricsRequest.agent:type_name -> hawser.v1.Agent
+	18, // 30: hawser.v1.ObserveMetricsRequest.sets:type_name -> hawser.v1.MetricSet
+	27, // 31: hawser.v1.ObserveMetricsResponse.header:type_name -> hawser.v1.Header
+	21, // 32: hawser.v1.ObserveMetricsResponse.verdicts:type_name -> hawser.v1.MetricVerdict
+	25, // 33: hawser.v1.UsualMetricsRequest.agent:type_name -> hawser.v1.Agent
+	27, // 34: hawser.v1.UsualMetricsResponse.header:type_name -> hawser.v1.Header
+	18, // 35: hawser.v1.UsualMetricsResponse.sets:type_name -> hawser.v1.MetricSet
+	3,  // 36: hawser.v1.Health.ListHealth:input_type -> hawser.v1.ListHealthRequest
+	7,  // 37: hawser.v1.Health.ListFindings:input_type -> hawser.v1.ListFindingsRequest
+	11, // 38: hawser.v1.Health.ListWaiting:input_type -> hawser.v1.ListWaitingRequest
+	14, // 39: hawser.v1.Health.Note:input_type -> hawser.v1.NoteRequest
+	16, // 40: hawser.v1.Health.ReportStepError:input_type -> hawser.v1.ReportStepErrorRequest
+	19, // 41: hawser.v1.Health.ObserveMetrics:input_type -> hawser.v1.ObserveMetricsRequest
+	22, // 42: hawser.v1.Health.UsualMetrics:input_type -> hawser.v1.UsualMetricsRequest
+	4,  // 43: hawser.v1.Health.ListHealth:output_type -> hawser.v1.ListHealthResponse
+	8,  // 44: hawser.v1.Health.ListFindings:output_type -> hawser.v1.ListFindingsResponse
+	12, // 45: hawser.v1.Health.ListWaiting:output_type -> hawser.v1.ListWaitingResponse
+	15, // 46: hawser.v1.Health.Note:output_type -> hawser.v1.NoteResponse
+	17, // 47: hawser.v1.Health.ReportStepError:output_type -> hawser.v1.ReportStepErrorResponse
+	20, // 48: hawser.v1.Health.ObserveMetrics:output_type -> hawser.v1.ObserveMetricsResponse
+	23, // 49: hawser.v1.Health.UsualMetrics:output_type -> hawser.v1.UsualMetricsResponse
+	43, // [43:50] is the sub-list for method output_type
+	36, // [36:43] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_health_proto_init() }
@@ -1831,7 +1950,7 @@ func file_hawser_v1_health_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_health_proto_rawDesc), len(file_hawser_v1_health_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,12 +22,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Health_ListHealth_FullMethodName     = "/hawser.v1.Health/ListHealth"
-	Health_ListFindings_FullMethodName   = "/hawser.v1.Health/ListFindings"
-	Health_ListWaiting_FullMethodName    = "/hawser.v1.Health/ListWaiting"
-	Health_Note_FullMethodName           = "/hawser.v1.Health/Note"
-	Health_ObserveMetrics_FullMethodName = "/hawser.v1.Health/ObserveMetrics"
-	Health_UsualMetrics_FullMethodName   = "/hawser.v1.Health/UsualMetrics"
+	Health_ListHealth_FullMethodName      = "/hawser.v1.Health/ListHealth"
+	Health_ListFindings_FullMethodName    = "/hawser.v1.Health/ListFindings"
+	Health_ListWaiting_FullMethodName     = "/hawser.v1.Health/ListWaiting"
+	Health_Note_FullMethodName            = "/hawser.v1.Health/Note"
+	Health_ReportStepError_FullMethodName = "/hawser.v1.Health/ReportStepError"
+	Health_ObserveMetrics_FullMethodName  = "/hawser.v1.Health/ObserveMetrics"
+	Health_UsualMetrics_FullMethodName    = "/hawser.v1.Health/UsualMetrics"
 )
 
 // HealthClient is the client API for Health service.
@@ -49,6 +50,9 @@ type HealthClient interface {
 	ListWaiting(ctx context.Context, in *ListWaitingRequest, opts ...grpc.CallOption) (*ListWaitingResponse, error)
 	// Note records an event of an agent. It is not idempotent: a retry records the event again.
 	Note(ctx context.Context, in *NoteRequest, opts ...grpc.CallOption) (*NoteResponse, error)
+	// ReportStepError records the error of a claimed agent's step; see AgentInfo.last_error. The save of
+	// a later step removes it. Below feature level 11, the call fails with UNIMPLEMENTED.
+	ReportStepError(ctx context.Context, in *ReportStepErrorRequest, opts ...grpc.CallOption) (*ReportStepErrorResponse, error)
 	// ObserveMetrics makes the leader compare sets of metrics with an agent's earlier sets, and store
 	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
 	// fails with UNIMPLEMENTED.
@@ -106,6 +110,16 @@ func (c *healthClient) Note(ctx context.Context, in *NoteRequest, opts ...grpc.C
 	return out, nil
 }
 
+func (c *healthClient) ReportStepError(ctx context.Context, in *ReportStepErrorRequest, opts ...grpc.CallOption) (*ReportStepErrorResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportStepErrorResponse)
+	err := c.cc.Invoke(ctx, Health_ReportStepError_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *healthClient) ObserveMetrics(ctx context.Context, in *ObserveMetricsRequest, opts ...grpc.CallOption) (*ObserveMetricsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ObserveMetricsResponse)
@@ -145,6 +159,9 @@ type HealthServer interface {
 	ListWaiting(context.Context, *ListWaitingRequest) (*ListWaitingResponse, error)
 	// Note records an event of an agent. It is not idempotent: a retry records the event again.
 	Note(context.Context, *NoteRequest) (*NoteResponse, error)
+	// ReportStepError records the error of a claimed agent's step; see AgentInfo.last_error. The save of
+	// a later step removes it. Below feature level 11, the call fails with UNIMPLEMENTED.
+	ReportStepError(context.Context, *ReportStepErrorRequest) (*ReportStepErrorResponse, error)
 	// ObserveMetrics makes the leader compare sets of metrics with an agent's earlier sets, and store
 	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
 	// fails with UNIMPLEMENTED.
@@ -173,6 +190,9 @@ func (UnimplementedHealthServer) ListWaiting(context.Context, *ListWaitingReques
 }
 func (UnimplementedHealthServer) Note(context.Context, *NoteRequest) (*NoteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Note not implemented")
+}
+func (UnimplementedHealthServer) ReportStepError(context.Context, *ReportStepErrorRequest) (*ReportStepErrorResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportStepError not implemented")
 }
 func (UnimplementedHealthServer) ObserveMetrics(context.Context, *ObserveMetricsRequest) (*ObserveMetricsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ObserveMetrics not implemented")
@@ -273,6 +293,24 @@ func _Health_Note_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Health_ReportStepError_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportStepErrorRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HealthServer).ReportStepError(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Health_ReportStepError_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HealthServer).ReportStepError(ctx, req.(*ReportStepErrorRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Health_ObserveMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ObserveMetricsRequest)
 	if err := dec(in); err != nil {
@@ -331,6 +369,10 @@ var Health_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Note",
 			Handler:    _Health_Note_Handler,
+		},
+		{
+			MethodName: "ReportStepError",
+			Handler:    _Health_ReportStepError_Handler,
 		},
 		{
 			MethodName: "ObserveMetrics",

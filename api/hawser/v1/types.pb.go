@@ -1130,7 +1130,9 @@ type AgentInfo struct {
 	// The instance that owns the agent. It is empty if the agent has no owner.
 	Owner string `protobuf:"bytes,8,opt,name=owner,proto3" json:"owner,omitempty"`
 	// Set if writes without a fence are rejected.
-	Fenced        bool `protobuf:"varint,11,opt,name=fenced,proto3" json:"fenced,omitempty"`
+	Fenced bool `protobuf:"varint,11,opt,name=fenced,proto3" json:"fenced,omitempty"`
+	// The error of the agent's last step. It is absent unless that step has failed.
+	LastError     *LastError `protobuf:"bytes,21,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1228,6 +1230,85 @@ func (x *AgentInfo) GetFenced() bool {
 	return false
 }
 
+func (x *AgentInfo) GetLastError() *LastError {
+	if x != nil {
+		return x.LastError
+	}
+	return nil
+}
+
+// LastError describes the failure of an agent's last step.
+type LastError struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The redacted error, as one line of at most 256 bytes. A truncated text ends with "…".
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// The instance that ran the step.
+	Instance string `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	// since is the time of the first of the consecutive failures, and at is the time of the last.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	At            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastError) Reset() {
+	*x = LastError{}
+	mi := &file_hawser_v1_types_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastError) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastError) ProtoMessage() {}
+
+func (x *LastError) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_types_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastError.ProtoReflect.Descriptor instead.
+func (*LastError) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_types_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *LastError) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *LastError) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *LastError) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *LastError) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
 // ErrorDetail is attached to a gRPC status, and carries the information that the status code cannot
 // express. The codes are those of the root package.
 type ErrorDetail struct {
@@ -1272,7 +1353,7 @@ type ErrorDetail struct {
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_hawser_v1_types_proto_msgTypes[10]
+	mi := &file_hawser_v1_types_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1365,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_types_proto_msgTypes[10]
+	mi := &file_hawser_v1_types_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1378,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_types_proto_rawDescGZIP(), []int{10}
+	return file_hawser_v1_types_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ErrorDetail) GetCode() uint32 {
@@ -1467,7 +1548,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_hawser_v1_types_proto_msgTypes[11]
+	mi := &file_hawser_v1_types_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1560,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_types_proto_msgTypes[11]
+	mi := &file_hawser_v1_types_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1573,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_types_proto_rawDescGZIP(), []int{11}
+	return file_hawser_v1_types_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Effect) GetAgent() *Agent {
@@ -1665,7 +1746,7 @@ type EffectEnd struct {
 
 func (x *EffectEnd) Reset() {
 	*x = EffectEnd{}
-	mi := &file_hawser_v1_types_proto_msgTypes[12]
+	mi := &file_hawser_v1_types_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1758,7 @@ func (x *EffectEnd) String() string {
 func (*EffectEnd) ProtoMessage() {}
 
 func (x *EffectEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_types_proto_msgTypes[12]
+	mi := &file_hawser_v1_types_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1771,7 @@ func (x *EffectEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectEnd.ProtoReflect.Descriptor instead.
 func (*EffectEnd) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_types_proto_rawDescGZIP(), []int{12}
+	return file_hawser_v1_types_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EffectEnd) GetId() string {
@@ -1813,7 +1894,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\aresumes\x18\x1c \x01(\x04R\aresumes\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x13\x10\x19\"\xc3\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x13\x10\x19\"\xf8\x02\n" +
 	"\tAgentInfo\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x12\n" +
 	"\x04head\x18\x02 \x01(\x04R\x04head\x12,\n" +
@@ -1825,9 +1906,16 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"created_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05owner\x18\b \x01(\tR\x05owner\x12\x16\n" +
-	"\x06fenced\x18\v \x01(\bR\x06fencedJ\x04\b\t\x10\n" +
+	"\x06fenced\x18\v \x01(\bR\x06fenced\x123\n" +
+	"\n" +
+	"last_error\x18\x15 \x01(\v2\x14.hawser.v1.LastErrorR\tlastErrorJ\x04\b\t\x10\n" +
 	"J\x04\b\n" +
-	"\x10\vJ\x04\b\f\x10\x15\"\xc1\x04\n" +
+	"\x10\vJ\x04\b\f\x10\x15\"\x99\x01\n" +
+	"\tLastError\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x120\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12*\n" +
+	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\xc1\x04\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\tR\x02op\x12\x10\n" +
@@ -1920,7 +2008,7 @@ func file_hawser_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_hawser_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_hawser_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_hawser_v1_types_proto_goTypes = []any{
 	(Encoding)(0),                 // 0: hawser.v1.Encoding
 	(VersionState)(0),             // 1: hawser.v1.VersionState
@@ -1936,43 +2024,47 @@ var file_hawser_v1_types_proto_goTypes = []any{
 	(*Message)(nil),               // 11: hawser.v1.Message
 	(*Version)(nil),               // 12: hawser.v1.Version
 	(*AgentInfo)(nil),             // 13: hawser.v1.AgentInfo
-	(*ErrorDetail)(nil),           // 14: hawser.v1.ErrorDetail
-	(*Effect)(nil),                // 15: hawser.v1.Effect
-	(*EffectEnd)(nil),             // 16: hawser.v1.EffectEnd
-	nil,                           // 17: hawser.v1.Message.LabelsEntry
-	nil,                           // 18: hawser.v1.Version.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*LastError)(nil),             // 14: hawser.v1.LastError
+	(*ErrorDetail)(nil),           // 15: hawser.v1.ErrorDetail
+	(*Effect)(nil),                // 16: hawser.v1.Effect
+	(*EffectEnd)(nil),             // 17: hawser.v1.EffectEnd
+	nil,                           // 18: hawser.v1.Message.LabelsEntry
+	nil,                           // 19: hawser.v1.Version.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
 }
 var file_hawser_v1_types_proto_depIdxs = []int32{
-	19, // 0: hawser.v1.Header.machine_time:type_name -> google.protobuf.Timestamp
+	20, // 0: hawser.v1.Header.machine_time:type_name -> google.protobuf.Timestamp
 	0,  // 1: hawser.v1.Payload.encoding:type_name -> hawser.v1.Encoding
 	8,  // 2: hawser.v1.Payload.base:type_name -> hawser.v1.Base
 	5,  // 3: hawser.v1.VersionRef.agent:type_name -> hawser.v1.Agent
 	5,  // 4: hawser.v1.Message.agent:type_name -> hawser.v1.Agent
 	10, // 5: hawser.v1.Message.from:type_name -> hawser.v1.VersionRef
-	17, // 6: hawser.v1.Message.labels:type_name -> hawser.v1.Message.LabelsEntry
-	19, // 7: hawser.v1.Message.sent_at:type_name -> google.protobuf.Timestamp
+	18, // 6: hawser.v1.Message.labels:type_name -> hawser.v1.Message.LabelsEntry
+	20, // 7: hawser.v1.Message.sent_at:type_name -> google.protobuf.Timestamp
 	5,  // 8: hawser.v1.Version.agent:type_name -> hawser.v1.Agent
-	18, // 9: hawser.v1.Version.labels:type_name -> hawser.v1.Version.LabelsEntry
-	19, // 10: hawser.v1.Version.created_at:type_name -> google.protobuf.Timestamp
+	19, // 9: hawser.v1.Version.labels:type_name -> hawser.v1.Version.LabelsEntry
+	20, // 10: hawser.v1.Version.created_at:type_name -> google.protobuf.Timestamp
 	1,  // 11: hawser.v1.Version.state:type_name -> hawser.v1.VersionState
 	10, // 12: hawser.v1.Version.derived_from:type_name -> hawser.v1.VersionRef
 	10, // 13: hawser.v1.Version.origin:type_name -> hawser.v1.VersionRef
 	5,  // 14: hawser.v1.AgentInfo.agent:type_name -> hawser.v1.Agent
 	12, // 15: hawser.v1.AgentInfo.version:type_name -> hawser.v1.Version
-	19, // 16: hawser.v1.AgentInfo.created_at:type_name -> google.protobuf.Timestamp
-	12, // 17: hawser.v1.ErrorDetail.head:type_name -> hawser.v1.Version
-	19, // 18: hawser.v1.ErrorDetail.txn_deadline:type_name -> google.protobuf.Timestamp
-	5,  // 19: hawser.v1.Effect.agent:type_name -> hawser.v1.Agent
-	2,  // 20: hawser.v1.Effect.state:type_name -> hawser.v1.EffectState
-	3,  // 21: hawser.v1.Effect.policy:type_name -> hawser.v1.EffectPolicy
-	19, // 22: hawser.v1.Effect.begun_at:type_name -> google.protobuf.Timestamp
-	19, // 23: hawser.v1.Effect.finished_at:type_name -> google.protobuf.Timestamp
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	20, // 16: hawser.v1.AgentInfo.created_at:type_name -> google.protobuf.Timestamp
+	14, // 17: hawser.v1.AgentInfo.last_error:type_name -> hawser.v1.LastError
+	20, // 18: hawser.v1.LastError.since:type_name -> google.protobuf.Timestamp
+	20, // 19: hawser.v1.LastError.at:type_name -> google.protobuf.Timestamp
+	12, // 20: hawser.v1.ErrorDetail.head:type_name -> hawser.v1.Version
+	20, // 21: hawser.v1.ErrorDetail.txn_deadline:type_name -> google.protobuf.Timestamp
+	5,  // 22: hawser.v1.Effect.agent:type_name -> hawser.v1.Agent
+	2,  // 23: hawser.v1.Effect.state:type_name -> hawser.v1.EffectState
+	3,  // 24: hawser.v1.Effect.policy:type_name -> hawser.v1.EffectPolicy
+	20, // 25: hawser.v1.Effect.begun_at:type_name -> google.protobuf.Timestamp
+	20, // 26: hawser.v1.Effect.finished_at:type_name -> google.protobuf.Timestamp
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_types_proto_init() }
@@ -1980,14 +2072,14 @@ func file_hawser_v1_types_proto_init() {
 	if File_hawser_v1_types_proto != nil {
 		return
 	}
-	file_hawser_v1_types_proto_msgTypes[10].OneofWrappers = []any{}
+	file_hawser_v1_types_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_types_proto_rawDesc), len(file_hawser_v1_types_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

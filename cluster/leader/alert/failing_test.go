@@ -140,3 +140,17 @@ func TestFinder_ReturnedRunsAndJobs(t *testing.T) {
 	l.after(0, 1)
 	l.wantFailing(1)
 }
+
+// A step's error is listed, but no signal quotes it.
+func TestFinder_SignalOmitsStepError(t *testing.T) {
+	l := newTestLeader(t, table.Level11)
+	l.apply(&queue.Serve{Prefix: named("chat")})
+	l.save("chat/a", "hawser.wake=0")
+	for range 7 {
+		l.attempt("chat", "", true, func() {
+			l.apply(&claim.ReportStepError{Agent: named("chat/a"), Fence: l.fences["chat/a"], Text: "Anna's account is frozen"})
+		})
+	}
+	l.wantFailing(1)
+	l.after(0, 1, stepFails)
+}

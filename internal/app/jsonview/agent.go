@@ -12,16 +12,29 @@ import (
 
 // Agent is an agent with its newest version.
 type Agent struct {
-	Namespace  string    `json:"namespace"`
-	Agent      string    `json:"agent"`
-	Head       uint64    `json:"head" doc:"the highest number in the agent's history; a delete also uses a number"`
-	Versions   uint64    `json:"versions"`
-	StoredSize int64     `json:"stored_size"`
-	CreatedAt  time.Time `json:"created_at"`
-	Epoch      uint64    `json:"epoch"`
-	Owner      string    `json:"owner" doc:"the instance that owns the agent; empty if there is none"`
-	Fenced     bool      `json:"fenced" doc:"whether writes to the agent require a fence"`
-	Version    *Version  `json:"version,omitempty" doc:"the newest version; omitted for a deleted agent"`
+	Namespace  string     `json:"namespace"`
+	Agent      string     `json:"agent"`
+	Head       uint64     `json:"head" doc:"the highest number in the agent's history; a delete also uses a number"`
+	Versions   uint64     `json:"versions"`
+	StoredSize int64      `json:"stored_size"`
+	CreatedAt  time.Time  `json:"created_at"`
+	Epoch      uint64     `json:"epoch"`
+	Owner      string     `json:"owner" doc:"the instance that owns the agent; empty if there is none"`
+	Fenced     bool       `json:"fenced" doc:"whether writes to the agent require a fence"`
+	Version    *Version   `json:"version,omitempty" doc:"the newest version; omitted for a deleted agent"`
+	LastError  *LastError `json:"last_error,omitempty" doc:"omitted unless the agent's last step has failed"`
+}
+
+// LastError describes the failure of an agent's last step.
+type LastError struct {
+	Text     string    `json:"text" doc:"the redacted error, as one line of at most 256 bytes; a truncated text ends with an ellipsis"`
+	Instance string    `json:"instance" doc:"the instance that ran the step"`
+	Since    time.Time `json:"since" doc:"the time of the first of the consecutive failures"`
+	At       time.Time `json:"at" doc:"the time of the last failure"`
+}
+
+func ofLastError(e hawser.LastError) LastError {
+	return LastError{Text: e.Text, Instance: e.Instance, Since: e.Since.UTC(), At: e.At.UTC()}
 }
 
 // OfAgent returns the JSON form of an agent.
@@ -29,6 +42,7 @@ func OfAgent(a hawser.Agent) Agent {
 	return Agent{
 		Namespace: a.ID.Namespace, Agent: a.ID.Name, Head: a.Head, Versions: a.Versions, StoredSize: a.StoredSize,
 		CreatedAt: a.CreatedAt.UTC(), Epoch: a.Epoch, Owner: a.Owner, Fenced: a.Fenced, Version: Optional(a.Version, OfVersion),
+		LastError: Optional(a.LastError, ofLastError),
 	}
 }
 

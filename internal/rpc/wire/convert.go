@@ -164,6 +164,9 @@ func AgentInfoToProto(a hawser.Agent) *hawserv1.AgentInfo {
 	if a.Version != nil {
 		m.Version = VersionToProto(*a.Version)
 	}
+	if e := a.LastError; e != nil {
+		m.LastError = &hawserv1.LastError{Text: e.Text, Instance: e.Instance, Since: timestamppb.New(e.Since), At: timestamppb.New(e.At)}
+	}
 	return m
 }
 
@@ -182,6 +185,9 @@ func AgentInfoFromProto(m *hawserv1.AgentInfo) hawser.Agent {
 	if m.GetVersion() != nil {
 		v := VersionFromProto(m.GetVersion())
 		a.Version = &v
+	}
+	if e := m.GetLastError(); e != nil {
+		a.LastError = &hawser.LastError{Text: e.GetText(), Instance: e.GetInstance(), Since: timeFromProto(e.GetSince()), At: timeFromProto(e.GetAt())}
 	}
 	return a
 }

@@ -166,3 +166,6 @@ func TextProblem(s string, limit int) string {
 	}
 	return ""
 }
+
+// MaxStepError is the number of bytes of a step's error that a client sends, and that a node examines.
+const MaxStepError = 2048

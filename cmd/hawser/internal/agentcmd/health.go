@@ -6,6 +6,7 @@ package agentcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,6 +29,8 @@ leader evaluates the reports, so every state is unknown just after a leader elec
 shows the share of good results and the number of results. The figure in parentheses is the
 lower bound of that share, at 95% confidence.
 
+If no instance reports, the command lists the last errors of the first 1,000 agents.
+
 PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 
 Examples:
@@ -46,8 +49,7 @@ Examples:
 			case cmdutil.WantsJSON(c):
 				return env.WriteJSON(jsonview.All(list, cmdutil.NewHealthView))
 			case len(list) == 0:
-				cmdutil.Notef(env.Stderr, "hawser: no running process reports its health\n")
-				return nil
+				return explainNoReports(ctx, env, conn, c.Args().First())
 			case c.Bool(flagResults):
 				return printResults(env, list)
 			}
@@ -61,6 +63,29 @@ func listHealth(ctx context.Context, conn *client.Client, prefix string, results
 		return conn.Agent(prefix).Health(ctx)
 	}
 	return cmdutil.Collect(conn.Health(ctx, prefix))
+}
+
+// maxExplained is the number of agents that explainNoReports checks.
+const maxExplained = 1000
+
+// explainNoReports lists the agents whose last step has failed. A worker sends no health report between two
+// attempts of a served agent.
+func explainNoReports(ctx context.Context, env *cmdutil.Env, conn *client.Client, prefix string) error {
+	agents, err := cmdutil.Collect(conn.Agents(ctx, prefix, client.Limit(maxExplained)))
+	if err != nil {
+		return err
+	}
+	agents = slices.DeleteFunc(agents, func(a hawser.Agent) bool { return a.LastError == nil })
+	if len(agents) == 0 {
+		cmdutil.Notef(env.Stderr, "hawser: no instance reports its health now; a served agent has a report only while its step runs\n")
+		return nil
+	}
+	cmdutil.Notef(env.Stderr, "hawser: the last step of these agents has failed; a served agent has no health report between its attempts\n")
+	t := cmdutil.NewTable("AGENT", "INSTANCE", "FAILED", "ERROR")
+	for _, a := range agents {
+		t.Add(a.ID.Name, a.LastError.Instance, cmdutil.FormatTime(a.LastError.At), a.LastError.Text)
+	}
+	return t.Write(env.Stdout)
 }
 
 func printHealth(env *cmdutil.Env, list []hawser.InstanceHealth) error {

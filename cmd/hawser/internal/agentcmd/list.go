@@ -154,6 +154,10 @@ func PrintAgent(env *cmdutil.Env, a hawser.Agent) error {
 	if a.Fenced {
 		pairs = append(pairs, "fenced", "yes (only the process that owns the agent can write to it)")
 	}
+	if e := a.LastError; e != nil {
+		pairs = append(pairs, "last error", e.Text, "failed at", cmdutil.FormatTimestamp(e.At), "failed in", e.Instance,
+			"failing since", cmdutil.FormatTimestamp(e.Since))
+	}
 	v := a.Version
 	if v == nil {
 		return cmdutil.WriteFields(env.Stdout, append(pairs, "state", "deleted")...)
@@ -208,8 +212,8 @@ func WaitingCommand(env *cmdutil.Env) *cli.Command {
    crash         the process of a LangGraph thread died during a run:
                  call saver.resume(graph) in your program, or dismiss the run:
                  hawser state rollback AGENT VERSION
-                 if WHAT is empty, a served agent or a run keeps failing:
-                 search the workers' logs for its name
+                 if WHAT is empty, the agent's step fails, and TEXT has the error:
+                 remove its cause, and start the program again if it has ended
 
 PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 

@@ -76,7 +76,7 @@ var ProblemKinds = []condition.Kind{
 	},
 	{
 		Name: "agent-crashed", Help: "The process of a LangGraph thread died during a run, and no process has resumed the thread. " +
-			"Or the step of a served agent keeps failing, or workers keep returning a durable run to its queue; the workers' logs then give the reason.",
+			"Or an agent's step keeps failing, or workers keep returning a durable run to its queue; \"hawser agent show\" or the workers' logs then give the reason.",
 		Follows: "The agent's work stays unfinished, and later messages wait.",
 		Do: "hawser agent waiting AGENT   # shows the version; call saver.resume(graph) in your program to resume a thread\n" +
 			"hawser state rollback AGENT VERSION   # leaves the thread's run unfinished, and ends this finding",

@@ -23,6 +23,7 @@ import { Gate } from "../tasks/gate.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
+import { reportStepError } from "../workers/step-error.js";
 import { ChangedFields } from "./changed-fields.js";
 import { Conflicts, type StepSave } from "./conflicts.js";
 import { comparable } from "./overlap.js";
@@ -651,6 +652,8 @@ export class Runner<S> {
           else await this.betweenSteps(own, () => this.backOff(conflict, own));
           continue;
         }
+        // An effect with an unknown outcome is listed by itself.
+        if (!unknownEffect(error) && !this.options.signal?.aborted) await reportStepError(own.db, own.hold, error);
         const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
         if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) {
           if (!this.options.signal?.aborted) this.history.commits.warnOfSkipped();
@@ -663,7 +666,12 @@ export class Runner<S> {
         own.rewindInbox(); // redeliver the messages that no save has consumed
       }
       this.history.commits.warnOfSkipped();
-      await this.save(own, turn, isLast ? { [finished]: "true" } : {});
+      try {
+        await this.save(own, turn, isLast ? { [finished]: "true" } : {});
+      } catch (error) {
+        if (!this.options.signal?.aborted) await reportStepError(own.db, own.hold, error);
+        throw error;
+      }
       detector.saved();
       if (isLast) return this.state();
     }

@@ -18,6 +18,7 @@ import { answers, type Message } from "../store/message.js";
 import { unlessAborted } from "../tasks/waits.js";
 import { claimDue, type DueOptions, type Grant, type Slot } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
+import { reportStepError } from "../workers/step-error.js";
 import type { Conflicts } from "./conflicts.js";
 import { FullInboxes, InboxStillFull } from "./full-inbox.js";
 import { StepConflict } from "./overlap.js";
@@ -303,6 +304,7 @@ class DueRunner<S> extends Runner<S> {
       const text = error instanceof Error && !isTransient(error) && !isConflict ? (error.stack ?? error) : error;
       this.warn(`will retry in ${(delay / 1000).toFixed(1)} s: ${scrub(String(text))}`);
       if (reason === "vote") this.#grant.voteFailure = failureText(error);
+      else if (!isConflict) await reportStepError(own.db, own.hold, error);
       return delay;
     }
   }

@@ -49,6 +49,7 @@ from .._tasks.waits import Flag, block, can_suspend, resolve
 from .._transport.interrupt import Interrupt
 from .._workers.health import HealthMonitor
 from .._workers.quarantine import check_quarantine
+from .._workers.step_error import report_step_error
 from .conflicts import Change, Conflicts
 from .overlap import Clash
 from .question import Questions
@@ -668,6 +669,8 @@ class Runner(Generic[S]):
                 turn._has_failed = True
                 turn._stream.reset()
                 own.hold.progress(None)  # step_limit does not apply to the pause
+                if not unknown_effect(error):  # such an effect is listed by itself
+                    report_step_error(own, error)
                 unknown = unknown_effect(error) if self._wait_for_resolution else None
                 if unknown:
                     await self._between_steps(
@@ -683,7 +686,11 @@ class Runner(Generic[S]):
             finally:
                 own.hold.progress(None)
             self._commits.warn_of_skipped()
-            await self._save(own, turn, {FINISHED: "true"} if done else {}, is_last=True)
+            try:
+                await self._save(own, turn, {FINISHED: "true"} if done else {}, is_last=True)
+            except HawserError as error:
+                report_step_error(own, error)
+                raise
             detector.saved()
             if done:
                 return self._decode()

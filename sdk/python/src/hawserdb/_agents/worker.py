@@ -26,6 +26,7 @@ from .._tasks.scheduler import spawn
 from .._workers.health import HealthMonitor
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import VOTES, Claimer, Grant, Topic, checked_grace, postpone
+from .._workers.step_error import report_step_error
 from .conflicts import Conflicts
 from .full_inbox import FullInboxes, Slot, StepGivenUp
 from .run import log, require_functions
@@ -279,4 +280,6 @@ class Worker:
                 reason,
                 exc_info=not is_outage,
             )
+            if not is_vote:
+                report_step_error(grant.own, error)
             postpone(grant.own, delay, failure_text(error) if is_vote else "")

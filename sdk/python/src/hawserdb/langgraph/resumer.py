@@ -21,6 +21,7 @@ from .._tasks.calls import in_thread
 from .._workers.crashes import Isolation
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
+from .._workers.step_error import report_step_error
 from ._runs.identity import Identity
 from ._runs.takeover import CRASH_RULE, RETRY, Saver, Takeover
 from .compat import check_release
@@ -143,6 +144,8 @@ class Resumer:
                     reason,
                     exc_info=not isinstance(error, HawserError),
                 )
+                if not takeover.has_begun:  # a run that has begun stores its own error
+                    report_step_error(grant.own, error)
                 postpone(grant.own, RETRY)
         finally:
             if takeover.is_drained:

@@ -33,6 +33,7 @@ from ..._engine.scope import StepState
 from ..._engine.step import ended as record_of
 from ..._store.step import Scope, in_scope
 from ..._tasks.calls import in_thread
+from ..._workers.step_error import report_step_error
 from .._concurrency.futures import fire
 from .._concurrency.parking import parked
 from .._concurrency.tasks import branch_of_caller
@@ -567,6 +568,8 @@ class Step:
                 self._feed(events.ResultTooLarge())
                 self._journal.save()
             self._journal.claim.confirm()
+        if "last" in record:  # the step waits for a retry
+            report_step_error(self._journal.claim.own, f"step {self.key!r}: {record['last']}")
 
     def _record_late(self, call: commands.Call, ended: CallResult) -> None:
         """Record the outcome of a step with ``once`` that has continued after its timeout.

@@ -21,6 +21,7 @@ from ..._store.batch import SaveBatcher
 from ..._tasks.calls import in_thread
 from ..._workers.loop import ClaimLoop, Offer
 from ..._workers.queue import LISTEN, Claimer, Grant, checked_grace, postpone
+from ..._workers.step_error import report_step_error
 from .._asyncio.blocks import block_listeners
 from .._asyncio.loops import is_held_back, run_on_new_loop
 from .._concurrency.futures import Latch, fire
@@ -255,6 +256,7 @@ class Worker:
         if job.claim and job.claim.over.done():
             self._stopped.wait(PAUSE if isinstance(error, HawserError) else 0)
         elif grant.own.head == grant.version.number:
+            report_step_error(grant.own, error)
             postpone(grant.own, max(_backoff(grant), PAUSE))
 
     def _fire_timer(self, job: Job, grant: Grant) -> None:

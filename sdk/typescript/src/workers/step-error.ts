@@ -1,0 +1,30 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Reports the error of a failed step, which `hawser agent show` and the console display.
+
+import { scrub } from "../base/scrub.js";
+import type { Hold, LeaseConnection } from "../leases/lease.js";
+
+const maxText = 2048; // characters that are sent; the node keeps fewer
+const timeout = 2000; // max ms by which a report delays a retry or a release
+const maxCauses = 3;
+
+/**
+ * Records the last error of a claimed agent, without its secrets. It never throws: the caller also logs or
+ * throws the error, and a cluster below feature level 11 stores none.
+ */
+export async function reportStepError(db: LeaseConnection, hold: Hold, error: unknown): Promise<void> {
+  if (hold.left <= 0) return;
+  try {
+    const text = scrub(describe(error)).slice(0, maxText).toWellFormed();
+    const body = JSON.stringify({ agent: hold.name, fence: hold.fence, text });
+    await db.call("POST", "step-errors", { body, timeout, retries: false });
+  } catch {}
+}
+
+/** Returns the text of a thrown value with its causes, because an error such as "fetch failed" explains nothing. */
+function describe(error: unknown, causes = maxCauses): string {
+  if (!(error instanceof Error)) return typeof error === "object" ? JSON.stringify(error) : String(error);
+  return causes > 0 && error.cause instanceof Error ? `${error}; caused by ${describe(error.cause, causes - 1)}` : String(error);
+}
