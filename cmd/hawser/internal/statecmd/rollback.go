@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -26,8 +27,8 @@ the old one. The command rolls back only if the head has not changed since the c
 started, or is the version in --expect-version. Instead of VERSION, --at chooses the
 version that the agent had at a given time. A LangGraph thread is rolled back with its subgraphs.
 
-If the agent's saves need a claim, --force also undoes the saves that follow the start of
-the command, and reports them afterwards. --expect-version still applies.
+An agent whose saves need a claim needs --force, unless it is served and idle. --force also undoes
+the saves that follow the start of the command, and reports them afterwards. --expect-version still applies.
 
 A rollback brings back a state, and does not undo work. Warnings name what happens again.
 On a terminal, the command asks before finished work reopens.
@@ -197,7 +198,7 @@ func (p *rollbackPlan) check(ctx context.Context) (hawser.Version, error) {
 	switch expect := p.expected(info); {
 	case err != nil:
 		return v, err
-	case info.Fenced && !p.condition.Force:
+	case info.Fenced && !p.condition.Force && !isIdleInQueue(ctx, p.conn, info):
 		return v, &hawser.FencedError{Agent: info.ID, Epoch: info.Epoch, Owner: info.Owner}
 	case expect != nil && (info.Version == nil || info.Version.Number != *expect):
 		return v, hawser.Errorf(hawser.CodeConflict, "rollback", info.ID.String(), "the head is not version %d", *expect)
@@ -215,9 +216,44 @@ func (p *rollbackPlan) apply(ctx context.Context) (v hawser.Version, err error) 
 	}
 	err = thread.Rollback(ctx, p.conn, p.agent.ID().Name, p.number, p.condition, func() (err error) {
 		v, err = p.agent.Rollback(ctx, p.number, p.options()...)
+		if errors.Is(err, hawser.ErrFenced) && !p.condition.Force {
+			v, err = p.applyIfIdle(ctx, err)
+		}
 		return err
 	})
 	return v, err
+}
+
+// applyIfIdle rolls back an idle served agent under a claim of its own, so that it interrupts no step. For any
+// other agent it returns fenced, the error of the attempt without a claim.
+func (p *rollbackPlan) applyIfIdle(ctx context.Context, fenced error) (hawser.Version, error) {
+	info, err := p.agent.Show(ctx)
+	if err != nil || !isIdleInQueue(ctx, p.conn, info) {
+		return hawser.Version{}, fenced
+	}
+	claim, err := p.agent.Claim(ctx, client.NoWait())
+	if errors.Is(err, hawser.ErrBusy) {
+		return hawser.Version{}, fenced
+	}
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	defer func() { _ = claim.Release(ctx) }() // if the release fails, the claim expires
+	return claim.Rollback(ctx, p.number, p.options()...)
+}
+
+// isIdleInQueue reports whether an agent is under a served prefix and has no owner. That is the normal state of
+// such an agent, whereas any other fenced agent may be between two owners.
+func isIdleInQueue(ctx context.Context, conn *client.Client, info hawser.Agent) bool {
+	if info.Owner != "" {
+		return false
+	}
+	name := info.ID.Name
+	first, _, _ := strings.Cut(name, "/")
+	queues, err := conn.Queues(ctx, first)
+	return err == nil && slices.ContainsFunc(queues, func(q hawser.Queue) bool {
+		return q.Served && strings.HasPrefix(name+"/", q.Prefix+"/")
+	})
 }
 
 func explainRollback(err error) error {

@@ -5,7 +5,9 @@ package statecmd
 
 import (
 	"context"
+	"fmt"
 	"iter"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -14,13 +16,17 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // VersionsCommand returns the "hawser state versions" command.
 func VersionsCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "versions", Usage: "list the versions of an agent, newest first", ArgsUsage: "AGENT",
-		Description: "Examples:\n   hawser state versions researcher-7\n   hawser state versions researcher-7 --limit 5 -o json\n   hawser state versions researcher-7 --label step=2",
+		Description: "NOTE explains rollbacks, forks and saves during a step. A rollback to a cut adds a version to every\n" +
+			"agent of the cut, even to an unchanged one. The table omits the labels by which runners track a step;\n" +
+			"-o json has all labels.\n\n" +
+			"Examples:\n   hawser state versions researcher-7\n   hawser state versions researcher-7 --limit 5 -o json\n   hawser state versions researcher-7 --label step=2",
 		Flags: []cli.Flag{
 			cmdutil.LimitFlag(),
 			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "list only versions with the label `KEY=VALUE`; can be repeated"},
@@ -42,13 +48,47 @@ func VersionsCommand(env *cmdutil.Env) *cli.Command {
 
 // VersionColumns are the columns of "hawser state versions".
 var VersionColumns = cmdutil.Columns[hawser.Version]{
-	Header: []string{"VERSION", "CREATED", "SIZE", "STORED", "STATE", "SHA256", "INSTANCE", "LABELS", "TXN"},
+	Header: []string{"VERSION", "CREATED", "SIZE", "STORED", "STATE", "SHA256", "INSTANCE", "LABELS", "TXN", "TAGS", "NOTE"},
 	Row: func(v hawser.Version) []string {
 		return []string{
 			cmdutil.FormatUint(v.Number), cmdutil.FormatTime(v.CreatedAt), strconv.FormatInt(v.Size, 10), strconv.FormatInt(v.StoredSize, 10),
-			cmdutil.FormatVersionState(v), v.SHA256.String()[:12], v.Instance, cmdutil.FormatLabels(v.Labels), v.Txn,
+			cmdutil.FormatVersionState(v), v.SHA256.String()[:12], v.Instance, cmdutil.FormatLabels(withoutBookkeeping(v.Labels)), v.Txn,
+			cmdutil.FormatTags(v.Tags), versionNote(v),
 		}
 	},
+}
+
+// withoutBookkeeping returns labels without those by which a runner tracks a step.
+func withoutBookkeeping(labels map[string]string) map[string]string {
+	shown := maps.Clone(labels)
+	if labels[wire.LabelUnfinished] != "" {
+		delete(shown, hawser.LabelWake) // it only keeps the agent due
+	}
+	for _, key := range []string{hawser.LabelRetries, hawser.LabelStreamed, wire.LabelUnfinished, wire.LabelUnfinishedMessage} {
+		delete(shown, key)
+	}
+	return shown
+}
+
+// versionNote explains a version that is not the result of a step or of an ordinary save.
+func versionNote(v hawser.Version) string {
+	switch origin := v.Origin; {
+	case v.Resumes != 0 && origin.Number == v.Parent:
+		return "rollback to a cut; state unchanged"
+	case v.Resumes != 0:
+		return fmt.Sprintf("rollback to a cut; state of version %d", origin.Number)
+	case !origin.IsZero() && origin.Agent == v.Agent:
+		return fmt.Sprintf("rollback to version %d", origin.Number)
+	case !origin.IsZero():
+		return fmt.Sprintf("fork of %s@%d", origin.Agent, origin.Number)
+	case v.Txn != "": // a commit copies the labels of the previous version
+		return ""
+	case v.Labels[wire.LabelUnfinished] != "":
+		return "saved during a step"
+	case v.Labels[hawser.LabelRetries] != "":
+		return "the step left its message unread"
+	}
+	return ""
 }
 
 // ShowCommand returns the "hawser state show" command.
