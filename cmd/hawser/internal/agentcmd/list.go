@@ -212,8 +212,8 @@ func WaitingCommand(env *cmdutil.Env) *cli.Command {
    crash         the process of a LangGraph thread died during a run:
                  call saver.resume(graph) in your program, or dismiss the run:
                  hawser state rollback AGENT VERSION
-                 if WHAT is empty, the agent's step fails, and TEXT has the error:
-                 remove its cause, and start the program again if it has ended
+                 if WHAT is empty, a step fails, and TEXT has its error:
+                 fix the cause, and restart the program if it has ended
 
 PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 
