@@ -218,6 +218,9 @@ type Version struct {
 	// Tags holds the agent's tags as of this version, sorted. Unlike labels, tags pass to the next
 	// version unless its save replaces them.
 	Tags []string
+	// LostTags holds the tags that a rollback or a restore has removed, and that the agent has not
+	// regained, sorted. An erasure by such a tag names the agent. See also [ManyLostTags].
+	LostTags []string
 	// Order sorts the results of a query by tag, highest first. If it is 0, the agent's creation time
 	// in Unix microseconds applies.
 	Order uint64

@@ -18,9 +18,14 @@ const (
 	MaxTags = 16
 	// MaxQueryTags is the maximum number of tags in a query.
 	MaxQueryTags = 4
+	// MaxLostTags is the maximum length of [Version].LostTags.
+	MaxLostTags = 64
 	// MaxOrder is the highest order of a tagged agent. Every JSON parser reads it exactly.
 	MaxOrder = 1<<53 - 1
 )
+
+// ManyLostTags is the only entry of [Version].LostTags if an agent has lost more than [MaxLostTags] tags.
+const ManyLostTags = "\x00"
 
 // NewTag converts tag with [Normalize], so that each tag has one spelling. It returns an
 // error that matches [ErrInvalid] unless the result is 1 to [MaxTag] bytes of UTF-8 without control

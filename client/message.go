@@ -4,6 +4,10 @@
 package client
 
 import (
+	"context"
+	"iter"
+	"slices"
+
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -15,6 +19,7 @@ type MessageOption interface{ applyMessage(o *messageOptions) }
 type messageOptions struct {
 	labels map[string]string
 	create bool
+	tags   []string          // of the agent that the message creates
 	id     *hawser.MessageID // used only by Send
 	first  bool              // true if the id has not been sent before
 }
@@ -40,9 +45,12 @@ func WithNewMessageID(id hawser.MessageID) MessageOption {
 }
 
 // CreateRecipient creates the recipient if it does not exist, atomically with the message. Its first
-// version has an empty state.
-func CreateRecipient() MessageOption {
-	return messageOption(func(o *messageOptions) { o.create = true })
+// version has an empty state and the given tags, which stay until a save replaces them; see [Tags]. An
+// existing agent keeps its tags. Repeated options accumulate. Below feature level 11, a message with tags
+// fails with hawser.ErrUnimplemented.
+func CreateRecipient(tags ...string) MessageOption {
+	tags = slices.Clone(tags)
+	return messageOption(func(o *messageOptions) { o.create, o.tags = true, append(o.tags, tags...) })
 }
 
 // emission is a message that a save sends.
@@ -51,6 +59,7 @@ type emission struct {
 	labels  map[string]string
 	payload []byte
 	create  bool
+	tags    []string
 	// answers is set for an answer to a question, which is dropped if the recipient no longer
 	// exists.
 	answers bool
@@ -75,7 +84,7 @@ func Emit(agent string, payload []byte, opts ...MessageOption) SaveOption {
 		opt.applyMessage(&m)
 	}
 	return saveOption(func(o *saveOptions) {
-		o.emit = append(o.emit, emission{agent: agent, labels: m.labels, payload: payload, create: m.create})
+		o.emit = append(o.emit, emission{agent: agent, labels: m.labels, payload: payload, create: m.create, tags: m.tags})
 	})
 }
 
@@ -86,9 +95,31 @@ func (o *saveOptions) emissions(namespace string) []*hawserv1.Emission {
 		if err != nil {
 			to = hawser.AgentID{Namespace: namespace, Name: e.agent} // keep the invalid name, so that wire.CheckEmissions reports it later
 		}
-		emissions = append(emissions, &hawserv1.Emission{Agent: wire.AgentToProto(to), Labels: e.labels, Payload: e.payload, Create: e.create})
+		emissions = append(emissions, &hawserv1.Emission{
+			Agent: wire.AgentToProto(to), Labels: wire.GuardMessageLabels(e.labels, e.tags), Payload: e.payload, Create: e.create, Tags: e.tags,
+		})
 	}
 	return emissions
+}
+
+// Unstarted lists the agents below prefix that have saved no state but have messages from other agents,
+// in name order. An agent is listed at least once for each sender. The list examines every inbox below prefix.
+func (c *Client) Unstarted(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Unstarted, error] {
+	prefix, err := hawser.NewPrefix(prefix)
+	if err != nil {
+		return errorSeq[hawser.Unstarted](err)
+	}
+	o := listOptions(opts)
+	return list(o, func(limit uint32, token string) ([]hawser.Unstarted, string, error) {
+		req := &hawserv1.ListUnstartedRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token, Read: o.proto()}
+		resp, err := hawserv1.NewMessagesClient(c.read("unstarted agents", prefix, o)).ListUnstarted(ctx, req)
+		return convert(resp.GetUnstarted(), unstartedFromProto), resp.GetNextPageToken(), err
+	})
+}
+
+func unstartedFromProto(m *hawserv1.Unstarted) hawser.Unstarted {
+	id := hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()}
+	return hawser.Unstarted{Agent: id, Tags: m.GetTags(), Sender: m.GetSender(), SenderPurged: m.GetSenderPurged()}
 }
 
 // WithoutMessages omits the inbox from a restore.

@@ -142,6 +142,7 @@ type readOptions struct {
 	sharesState bool // the result may share memory with base or with the cache, because the caller does not modify the result
 	labels      map[string]string
 	tags        []string
+	isLost      bool         // set by HasLostTags
 	isByTag     bool         // set by HasTags, even without a tag
 	before      uint64       // 0 means no upper bound
 	base        *cachedState // a version that the caller already has, used as the base of deltas

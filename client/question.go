@@ -17,7 +17,6 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
@@ -125,7 +124,7 @@ func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().
 // The error matches hawser.ErrNotFound if no process runs the recipient and it does not exist or
 // has finished, and hawser.ErrRefused if an operator has dropped the question. Other errors are
 // hawser.ErrOwnershipLost and the error of ctx. A question that was deleted with its recipient is sent
-// again.
+// again. With [CreateRecipient], the question creates a missing recipient, for a worker to serve.
 func (q *Questions) Ask(ctx context.Context, agent string, question []byte, opts ...MessageOption) (answer hawser.Message, err error) {
 	m, err := q.message(agent, question, opts)
 	if err != nil {
@@ -144,16 +143,15 @@ func (q *Questions) message(agent string, payload []byte, opts []MessageOption) 
 	for _, opt := range append(slices.Clip(opts), Label(labelAnswerTo, q.claim.agent.id.Name)) {
 		opt.applyMessage(&o)
 	}
-	to, err := hawser.NewAgentID(q.claim.agent.id.Namespace, q.claim.client().local(agent))
-	if err == nil {
-		err = wire.CheckMessage("send", to, o.labels, payload)
+	m, err := o.message(q.claim.agent.id.Namespace, q.claim.client().local(agent), payload)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil && to == q.claim.agent.id {
-		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "ask", Key: to.String(), Msg: "an agent cannot ask itself, because it would wait forever"}
+	if m.to == q.claim.agent.id {
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "ask", Key: m.to.String(), Msg: "an agent cannot ask itself, because it would wait forever"}
 	}
-	return &outgoingMessage{
-		to: to, labels: o.labels, payload: payload, from: q.claim.agent.id.Name, fence: q.claim.grant.GetToken(),
-	}, err
+	m.from, m.fence = q.claim.agent.id.Name, q.claim.grant.GetToken()
+	return m, nil
 }
 
 func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message, error) {
@@ -168,7 +166,7 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	if ok {
 		return answer, nil
 	}
-	err := q.claim.client().checkRecipient(ctx, m.to)
+	err := q.claim.client().checkRecipient(ctx, m.to, m.create)
 	if err == nil {
 		err = q.claim.client().sendOnce(ctx, m, id.Session)
 	}
@@ -367,7 +365,7 @@ func (e notRunningError) Unwrap() error { return e.error }
 // keepAsked sends a question again if its recipient has lost it. It returns an error if the question will
 // get no answer.
 func (c *Client) keepAsked(ctx context.Context, m *outgoingMessage, id hawser.MessageID) error {
-	if err := c.checkRecipient(ctx, m.to); err != nil {
+	if err := c.checkRecipient(ctx, m.to, false); err != nil { // a waiting question must not bring back a deleted agent
 		return err
 	}
 	req := m.request(id, 0)
@@ -383,11 +381,14 @@ func (c *Client) keepAsked(ctx context.Context, m *outgoingMessage, id hawser.Me
 
 // checkRecipient returns an error if the agent will never answer a question. That is the case if
 // the agent has no owner or waiter, and either does not exist or has finished. checkRecipient
-// returns nil if it cannot determine the agent's state.
-func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID) error {
+// returns nil if it cannot determine the agent's state, and for a missing agent that the question creates.
+func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID, creates bool) error {
 	a := c.Agent(to.Name)
 	why := "the agent does not exist, and no process runs it"
 	head, err := a.ShowVersion(ctx, 0)
+	if creates && errors.Is(err, hawser.ErrNotFound) {
+		return nil
+	}
 	if err == nil {
 		why = "the agent has finished, and no process runs it"
 	}

@@ -74,20 +74,16 @@ func (s *Sender) Send(ctx context.Context, agent string, payload []byte, opts ..
 	for _, opt := range opts {
 		opt.applyMessage(&o)
 	}
-	to, err := hawser.NewAgentID(s.client.cfg.Namespace, s.client.local(agent))
-	if err == nil {
-		err = wire.CheckMessage("send", to, o.labels, payload)
-	}
+	m, err := o.message(s.client.cfg.Namespace, s.client.local(agent), payload)
 	if err != nil {
 		return hawser.Message{}, err
 	}
-	m := &outgoingMessage{to: to, labels: o.labels, payload: payload, create: o.create}
 	ctx, cancel := s.client.budget(ctx, len(payload))
 	defer cancel()
 	if o.id != nil {
 		return s.client.sendMessage(ctx, m, *o.id, s.client.generation.Load(), !o.first)
 	}
-	if err := s.lock(ctx, to.String()); err != nil {
+	if err := s.lock(ctx, m.to.String()); err != nil {
 		return hawser.Message{}, err
 	}
 	defer func() { <-s.sem }()
@@ -112,9 +108,26 @@ type outgoingMessage struct {
 	labels  map[string]string
 	payload []byte
 	create  bool
+	tags    []string
 	// from is the sending agent, if any, and fence is the token of its claim.
 	from  string
 	fence uint64
+}
+
+// message validates a message with these options.
+func (o *messageOptions) message(namespace, agent string, payload []byte) (*outgoingMessage, error) {
+	to, err := hawser.NewAgentID(namespace, agent)
+	if err != nil {
+		return nil, err
+	}
+	if err := wire.CheckMessage("send", to, o.labels, payload); err != nil {
+		return nil, err
+	}
+	tags, err := wire.RecipientTags("send", to, o.create, o.tags)
+	if err != nil {
+		return nil, err
+	}
+	return &outgoingMessage{to: to, labels: o.labels, payload: payload, create: o.create, tags: tags}, nil
 }
 
 // digest returns a hash that is equal for messages that the cluster considers the same.
@@ -127,8 +140,8 @@ func (m *outgoingMessage) digest() hawser.Hash {
 
 func (m *outgoingMessage) request(id hawser.MessageID, generation uint64) *hawserv1.SendRequest {
 	return &hawserv1.SendRequest{
-		Agent: wire.AgentToProto(m.to), Session: id.Session[:], Sequence: id.Sequence, Labels: m.labels, Payload: m.payload, Generation: generation,
-		From: m.from, Fence: m.fence, Create: m.create,
+		Agent: wire.AgentToProto(m.to), Session: id.Session[:], Sequence: id.Sequence, Payload: m.payload, Generation: generation,
+		Labels: wire.GuardMessageLabels(m.labels, m.tags), From: m.from, Fence: m.fence, Create: m.create, Tags: m.tags,
 	}
 }
 

@@ -53,6 +53,7 @@ func CheckStore(t *testing.T, m *Machine) {
 }
 
 // checkTagKeys checks that the index has two keys for each tag of a live or trashed agent, and no more.
+// An agent with lost tags has two further keys for each lost and each current tag.
 func (k *checker) checkTagKeys() {
 	k.t.Helper()
 	want := 0
@@ -60,7 +61,11 @@ func (k *checker) checkTagKeys() {
 		for _, a := range append([]table.AgentRecord{live}, k.graves[id]...) {
 			tags := 0
 			if i := slices.IndexFunc(k.chains[id], func(rec *table.VersionRecord) bool { return rec.Number == a.Live }); i >= 0 {
-				tags = len(k.chains[id][i].Tags.List)
+				own := k.chains[id][i].Tags
+				tags = len(own.List)
+				if len(own.Lost) > 0 {
+					tags += len(own.List) + len(own.Lost)
+				}
 			}
 			k.equal(a.Tagged, tags > 0, "%s@%d: is tagged", id, a.Live)
 			want += 2 * tags

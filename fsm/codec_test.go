@@ -163,6 +163,11 @@ var (
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Keep: true},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Purge: true},
 		&history.Undelete{Agent: sampleSave.Agent},
+		&history.SendTagging{Agent: sampleSave.Agent, Payload: []byte("p"), Tags: []string{"a", "b"}},
+		&history.Save{
+			Agent: sampleSave.Agent, Tags: &table.Tags{List: []string{"a"}, Lost: []string{"b", "c"}}, RestoresTags: true, Content: sampleSave.Content,
+			Emit: []inbox.Emission{{Agent: sampleRef.Agent, Payload: []byte("p")}, {Agent: sampleRef.Agent, Payload: []byte("q"), Create: true, Tags: []string{"a"}}},
+		},
 		&history.EmptyTrash{Agents: []hawser.AgentID{sampleSave.Agent}, Before: 9},
 		&audit.SetSettings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true},
 		&claim.SetHealth{Term: 300, Changes: []claim.HealthChange{{Agent: sampleSave.Agent, Token: 1 << 40, State: hawser.HealthUnhealthy, Reason: "r"}, {Agent: sampleRef.Agent, Token: 1}}},

@@ -131,6 +131,7 @@ var commandTypes = [...]struct {
 	86: {table.Level8, newCommand[twophase.AcknowledgeUndo]},
 	87: {table.Level8, newCommand[twophase.PermitCommit]},
 	88: {table.Level11, newCommand[claim.ReportStepError]},
+	89: {table.Level11, newCommand[history.SendTagging]},
 }
 
 func newCommand[T any, P interface {

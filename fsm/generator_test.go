@@ -371,6 +371,9 @@ func (g *generator) save(id hawser.AgentID, a *modelAgent, q history.Request, ex
 	}
 	if g.model.level >= table.Level5 && g.rng.IntN(3) == 0 {
 		s.Tags = randomTags(g.rng)
+		if g.model.level >= table.Level11 && g.rng.IntN(4) == 0 {
+			s.RestoresTags, s.Tags.Lost = true, randomTags(g.rng).List
+		}
 	}
 	if isVote := mark != ""; !isVote && g.model.level >= table.Level8 && g.rng.IntN(20) == 0 {
 		s.IfMissing = []string{"never-used", g.name().Name}

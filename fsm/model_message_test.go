@@ -6,6 +6,7 @@ package fsm_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -27,6 +28,8 @@ type messageModel struct {
 	agents   map[string]*messageAgent
 	sessions map[hawser.SessionID]*messageSession
 	now      int64
+	// mayTag is set once the level allows messages that create and tag their recipients.
+	mayTag bool
 }
 
 type messageAgent struct {
@@ -34,6 +37,10 @@ type messageAgent struct {
 	inbox      []uint64 // the numbers of the pending messages, oldest first
 	last       uint64
 	texts      map[uint64]string
+	senders    map[uint64]string // empty for a message that no agent has sent
+	tags       []string
+	// isUnstarted is set if a message has created the agent, and it has not saved since.
+	isUnstarted bool
 }
 
 type messageSession struct {
@@ -46,20 +53,26 @@ type messageSession struct {
 
 func (m *messageModel) agent(name string) *messageAgent {
 	if m.agents[name] == nil {
-		m.agents[name] = &messageAgent{texts: map[uint64]string{}}
+		m.agents[name] = &messageAgent{texts: map[uint64]string{}, senders: map[uint64]string{}}
 	}
 	return m.agents[name]
 }
 
-func (a *messageAgent) deliver(text string) uint64 {
+func (a *messageAgent) create(tags []string) {
+	a.head++
+	a.live, a.tags, a.isUnstarted = a.head, tags, true
+}
+
+func (a *messageAgent) deliver(text, sender string) uint64 {
 	a.last++
 	a.inbox = append(a.inbox, a.last)
-	a.texts[a.last] = text
+	a.texts[a.last], a.senders[a.last] = text, sender
 	return a.last
 }
 
-// send applies a message to the model and returns the expected result.
-func (m *messageModel) send(c *inbox.SendMessage) (code hawser.Code, number uint64) {
+// send applies a message to the model and returns the expected result. If creation is not nil, the message
+// creates a missing recipient with its tags.
+func (m *messageModel) send(c *inbox.SendMessage, creation *table.Tags) (code hawser.Code, number uint64) {
 	s, a := m.sessions[c.ID.Session], m.agent(c.Agent.Name)
 	text := string(c.Payload)
 	switch {
@@ -73,11 +86,13 @@ func (m *messageModel) send(c *inbox.SendMessage) (code hawser.Code, number uint
 		return hawser.CodeInvalid, 0
 	case s.ended:
 		return hawser.CodeRefused, 0
-	case a.live == 0:
+	case a.live == 0 && creation == nil:
 		return hawser.CodeNotFound, 0
+	case a.live == 0:
+		a.create(creation.List)
 	}
 	s.last, s.text, s.to = c.ID.Sequence, text, c.Agent.Name
-	s.number = a.deliver(text)
+	s.number = a.deliver(text, "")
 	return hawser.CodeOK, s.number
 }
 
@@ -93,18 +108,62 @@ func (m *messageModel) save(c *history.Save) hawser.Code {
 			return hawser.CodeMessageGone
 		}
 	}
+	created := map[string][]string{}
 	for _, e := range c.Emit {
-		if e.Agent != c.Agent && m.agent(e.Agent.Name).live == 0 {
+		if e.Agent == c.Agent || m.agent(e.Agent.Name).live != 0 {
+			continue
+		}
+		tags, isCreated := created[e.Agent.Name]
+		if !e.Create && !isCreated {
 			return hawser.CodeNotFound
 		}
+		created[e.Agent.Name] = append(tags, e.Tags...)
+	}
+	for name, tags := range created {
+		m.agent(name).create(slices.Compact(slices.Sorted(slices.Values(tags))))
 	}
 	a.head++
-	a.live = a.head
+	a.live, a.isUnstarted = a.head, false
 	a.inbox = slices.DeleteFunc(a.inbox, func(n uint64) bool { return slices.Contains(c.Consume, n) })
 	for _, e := range c.Emit {
-		m.agent(e.Agent.Name).deliver(string(e.Payload))
+		m.agent(e.Agent.Name).deliver(string(e.Payload), c.Agent.Name)
 	}
 	return hawser.CodeOK
+}
+
+// checkUnstarted compares the tags of all agents, and the messages of those without a save, with the model. It
+// reads pages of one result.
+func (m *messageModel) checkUnstarted(t *testing.T, machine *fsm.Machine) {
+	t.Helper()
+	v, err := machine.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Close()
+	got, want := map[string]bool{}, map[string]bool{}
+	for name, a := range m.agents {
+		if found, _ := v.Agent(agentID(name)); found.Version != nil && !slices.Equal(found.Version.Tags, a.tags) {
+			t.Fatalf("%s has the tags %q, want %q", name, found.Version.Tags, a.tags)
+		}
+		for _, number := range a.inbox {
+			if a.isUnstarted && a.senders[number] != "" {
+				want[name+" from "+a.senders[number]] = true
+			}
+		}
+	}
+	q := inbox.UnstartedQuery{Namespace: hawser.DefaultNamespace, Prefixes: []string{"d", "c", "a", "b"}, Limit: 1}
+	for isFirst := true; isFirst || q.From != ""; isFirst = false {
+		var page []inbox.Pending
+		if page, q.From, err = v.Inboxes().Unstarted(q); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range page {
+			got[p.Agent.Name+" from "+p.Sender.Agent.Name] = true
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Fatalf("the unstarted agents have the messages %v, want %v", got, want)
+	}
 }
 
 // Sends, saves that consume and emit, deletes and retries match the model, regardless of batching
@@ -141,7 +200,12 @@ func messageRun(t *testing.T, rng *rand.Rand) {
 		}
 	}
 	names := []string{"a", "b", "c", "d/e"}
-	for range 1500 {
+	for i := range 1500 {
+		if i == 700 {
+			apply(&fsm.RaiseLevel{Level: fsm.MaxLevel})
+			model.mayTag = true
+		}
+		model.checkUnstarted(t, m)
 		name := names[rng.IntN(len(names))]
 		a := model.agent(name)
 		session := hawser.SessionID{1, byte(rng.IntN(6))}
@@ -176,8 +240,14 @@ func messageRun(t *testing.T, rng *rand.Rand) {
 				c = sent[len(sent)-1-rng.IntN(min(len(sent), 8))]
 			}
 			sent = append(sent, c)
-			code, number := model.send(c)
-			res := apply(c)
+			var creation *table.Tags
+			var send fsm.Command = c
+			if model.mayTag && rng.IntN(2) == 0 {
+				creation = randomTags(rng)
+				send = &history.SendTagging{SendMessage: *c, Tags: creation.List}
+			}
+			code, number := model.send(c, creation)
+			res := apply(send)
 			if want(c, res, code); code == hawser.CodeOK && res.Message.Number != number {
 				t.Fatalf("%+v became message %d, want %d", c, res.Message.Number, number)
 			}
@@ -186,7 +256,7 @@ func messageRun(t *testing.T, rng *rand.Rand) {
 			if res.Err != nil {
 				t.Fatal(res.Err)
 			}
-			a.head, a.live, a.inbox = a.head+1, 0, nil
+			a.head, a.live, a.inbox, a.tags = a.head+1, 0, nil, nil
 		case n < 55:
 			apply(&history.Reclaim{Agent: agentID(name), Limit: 1 + rng.Uint32N(5)})
 		default:
@@ -197,6 +267,7 @@ func messageRun(t *testing.T, rng *rand.Rand) {
 	check := func(m *fsm.Machine) {
 		t.Helper()
 		fsm.CheckStore(t, m)
+		model.checkUnstarted(t, m)
 		v, err := m.View()
 		if err != nil {
 			t.Fatal(err)
@@ -255,7 +326,11 @@ func messageSave(rng *rand.Rand, model *messageModel, name string, names []strin
 		c.Consume = slices.Compact(c.Consume)
 	}
 	for range rng.IntN(3) {
-		c.Emit = append(c.Emit, inbox.Emission{Agent: agentID(names[rng.IntN(len(names))]), Payload: []byte(state[:4])})
+		e := inbox.Emission{Agent: agentID(names[rng.IntN(len(names))]), Payload: []byte(state[:4])}
+		if model.mayTag && rng.IntN(2) == 0 {
+			e.Create, e.Tags = true, randomTags(rng).List
+		}
+		c.Emit = append(c.Emit, e)
 	}
 	return c
 }

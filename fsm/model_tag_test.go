@@ -35,9 +35,45 @@ func (a *modelAgent) tags() table.Tags {
 
 func (a *modelAgent) tagsAfter(s *history.Save) table.Tags {
 	if s.Tags != nil {
-		return *s.Tags
+		return replaceTags(a.tags(), *s.Tags, s.RestoresTags)
 	}
 	return a.tags()
+}
+
+// replaceTags returns next with the tags that the agent has lost after next has replaced current.
+func replaceTags(current, next table.Tags, goesBack bool) table.Tags {
+	result := table.Tags{List: next.List, Order: next.Order}
+	for _, name := range []string{"a", "b", "c"} {
+		isRemoved := goesBack && (slices.Contains(current.List, name) || slices.Contains(next.Lost, name))
+		if !slices.Contains(next.List, name) && (isRemoved || slices.Contains(current.Lost, name)) {
+			result.Lost = append(result.Lost, name)
+		}
+	}
+	return result
+}
+
+// checkLostTags compares the queries for lost tags with the model.
+func (m *model) checkLostTags(v *fsm.View, isDeleted bool) {
+	m.t.Helper()
+	for _, tags := range tagQueries {
+		matches := func(own table.Tags) bool {
+			return len(own.Lost) > 0 && hasAll(table.Tags{List: slices.Concat(own.List, own.Lost)}, tags)
+		}
+		var want []string
+		for id, a := range m.agents {
+			isInTrash := slices.ContainsFunc(a.trash, func(was modelTrash) bool { return matches(a.numbers[was.live-1].tags) })
+			if (isDeleted && isInTrash) || (!isDeleted && matches(a.tags())) {
+				want = append(want, id.Name)
+			}
+		}
+		got, _ := findAll(m.t, v, "", isDeleted, tag.Lost(tags)...)
+		slices.Sort(got)
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
+			m.t.Fatalf("agents that have lost %q (deleted: %t): found %q, expected %q", tags, isDeleted, got, want)
+		}
+		m.outcomes["found by lost tag"] += len(got)
+	}
 }
 
 func hasAll(have table.Tags, want []string) bool {
@@ -68,6 +104,7 @@ func findAll(tb testing.TB, v *fsm.View, prefix string, isDeleted bool, tags ...
 func (m *model) checkTags(v *fsm.View) {
 	m.t.Helper()
 	m.checkLiveTags(v)
+	m.checkLostTags(v, true)
 	for _, tags := range tagQueries {
 		var want []string
 		for id, a := range m.agents {
@@ -90,6 +127,7 @@ func (m *model) checkTags(v *fsm.View) {
 // checkLiveTags compares each query with a list that is filtered by the model's tags.
 func (m *model) checkLiveTags(v *fsm.View) {
 	m.t.Helper()
+	m.checkLostTags(v, false)
 	for _, prefix := range []string{"", "a", "a/", "crew", "crew/x", "cre"} {
 		listed, err := v.Agents(hawser.DefaultNamespace, prefix, "", hawser.MaxPage)
 		if err != nil {

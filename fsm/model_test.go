@@ -346,6 +346,9 @@ func (m *model) copy(id, source hawser.AgentID, number uint64, n modelNumber) (h
 		return code, 0
 	}
 	n.sha, n.state, n.tags = v.sha, v.state, m.agent(source).tags()
+	if n.kind == hawser.RequestRollback && m.level >= table.Level11 {
+		n.tags = replaceTags(n.tags, v.tags, true)
+	}
 	a := m.agent(id)
 	a.live = m.add(a, n)
 	return hawser.CodeOK, a.live

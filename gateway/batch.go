@@ -51,6 +51,7 @@ type sendPart struct {
 	Agent  string            `json:"agent" required:"true" exact:"true"`
 	Labels map[string]string `json:"labels,omitempty"`
 	Create bool              `json:"create,omitempty" doc:"create a missing recipient with an empty first version"`
+	Tags   []string          `json:"tags,omitempty" doc:"with create: the tags of the new agent. An existing agent keeps its tags. Needs feature level 11"`
 	jsonview.Payload
 }
 
@@ -249,7 +250,11 @@ func (p *savePart) options(s *Server, in *saveAllRequest, a *client.Agent) ([]cl
 		options = append(options, client.DerivedFrom(hawser.VersionRef{Agent: id, Number: from.Version}))
 	}
 	for _, m := range p.Send {
-		options = append(options, client.Emit(m.Agent, m.Data(), messageOptions(m.Labels, m.Create)...))
+		message, err := messageOptions(m.Labels, m.Create, m.Tags)
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, client.Emit(m.Agent, m.Data(), message...))
 	}
 	for _, e := range p.Effects {
 		if e.Failed != "" {

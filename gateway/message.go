@@ -25,6 +25,7 @@ type sendRequest struct {
 	Attempt  uint64         `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
 	Instance string         `header:"Hawser-Instance" doc:"name of the sending process"`
 	Labels   labels         `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
+	Tags     agentTags      `header:"Hawser-Tag" doc:"with create: a percent-encoded tag of the new agent; repeatable. An existing agent keeps its tags. Needs feature level 11"`
 	Payload  []byte         `body:"bytes" doc:"up to 64 KiB"`
 }
 
@@ -38,7 +39,11 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 	if in.Check || in.Fence != 0 && in.Labels[hawser.LabelAnswerTo] != "" && in.Sequence == 1 {
 		return s.ask(ctx, in)
 	}
-	send, options := in.client.Send, messageOptions(in.Labels, in.Create)
+	options, err := messageOptions(in.Labels, in.Create, in.Tags)
+	if err != nil {
+		return nil, err
+	}
+	send := in.client.Send
 	if id := (hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}); !id.Session.IsZero() {
 		if id.Sequence == 0 {
 			return nil, invalid("session", "sequence is missing; sequence numbers start at 1")
@@ -70,7 +75,7 @@ func (s *Server) ask(ctx context.Context, in *sendRequest) (*sentAnswer, error) 
 	id := hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}
 	req := &hawserv1.SendRequest{
 		Agent: wire.AgentToProto(in.id), Session: id.Session[:], Sequence: id.Sequence, Labels: in.Labels, Payload: in.Payload,
-		From: in.Labels[hawser.LabelAnswerTo], Fence: uint64(in.Fence), Create: in.Create, Check: in.Check,
+		From: in.Labels[hawser.LabelAnswerTo], Fence: uint64(in.Fence), Create: in.Create, Tags: in.Tags, Check: in.Check,
 	}
 	if in.Check {
 		_, err := callNode(ctx, s.messages.Send, req)
@@ -88,11 +93,14 @@ func (s *Server) ask(ctx context.Context, in *sendRequest) (*sentAnswer, error) 
 	}
 }
 
-func messageOptions(labels map[string]string, create bool) []client.MessageOption {
-	if create {
-		return []client.MessageOption{client.Labels(labels), client.CreateRecipient()}
+func messageOptions(labels map[string]string, create bool, tags []string) ([]client.MessageOption, error) {
+	switch {
+	case create:
+		return []client.MessageOption{client.Labels(labels), client.CreateRecipient(tags...)}, nil
+	case len(tags) > 0:
+		return nil, invalid("tags", "a message can tag only an agent that it creates; pass create with the tags")
 	}
-	return []client.MessageOption{client.Labels(labels)}
+	return []client.MessageOption{client.Labels(labels)}, nil
 }
 
 type sessionRequest struct {

@@ -140,10 +140,10 @@ func (v *Version) fields(f *fields) {
 
 // labelFields encodes or decodes the labels and the tags, which share one list.
 func (v *Version) labelFields(f *fields) {
-	tags := codec.Tags{List: v.Tags, Order: v.Order}
+	tags := codec.Tags{List: v.Tags, Order: v.Order, Lost: v.LostTags}
 	labels := codec.PackTags(v.Labels, tags)
 	if f.Labels(&labels); f.Decoding() {
 		v.Labels, tags = codec.UnpackTags(labels)
-		v.Tags, v.Order = tags.List, tags.Order
+		v.Tags, v.Order, v.LostTags = tags.List, tags.Order, tags.Lost
 	}
 }

@@ -251,6 +251,7 @@ var Table = []Row{
 	}),
 	agentRow[*hawserv1.InboxRequest](hawserv1.Messages_Inbox_FullMethodName, auth.Read),
 	agentRow[*hawserv1.ListMessagesRequest](hawserv1.Messages_ListMessages_FullMethodName, auth.Read),
+	listRow[*hawserv1.ListUnstartedRequest](hawserv1.Messages_ListUnstarted_FullMethodName),
 	agentRow[*hawserv1.DropMessageRequest](hawserv1.Messages_DropMessage_FullMethodName, auth.Operate),
 
 	agentRow[*hawserv1.AppendStreamRequest](hawserv1.Streams_AppendStream_FullMethodName, auth.Write),

@@ -56,6 +56,7 @@ const (
 	pageUndone
 	pageNewestDecisions
 	pageRetention
+	pageUnstarted
 )
 
 const (

@@ -152,3 +152,60 @@ func (a adapter) generate(r *rand.Rand, prefix, id string) conversation {
 	}
 	return c
 }
+
+// dossier is the data of one person that an erasure by tag does not select. Its fields are command lines and
+// names, in which ID stands for the person.
+type dossier struct {
+	// recipients are the ways in which the person's agent claim/ID sends to expert/ID/0, expert/ID/1 and so on.
+	recipients []recipientKind
+	// ticket has the commands that create ticket/ID, make it lose the person's tag, and change it afterwards.
+	ticket []string
+	// lostTag names the agents that an erasure must report after those commands.
+	lostTag []string
+}
+
+// recipientKind is the state of an agent that gets a message from the person's agent.
+type recipientKind int
+
+const (
+	recipientUntagged recipientKind = iota // created by the message
+	recipientTagged                        // created by the message, with the person's tag
+	recipientClaimed                       // has an owner, but no version
+	recipientStarted                       // has saved a state
+	recipientKinds
+)
+
+// generateDossier returns a dossier whose ticket goes back in the given way, which may be any number.
+func generateDossier(r *rand.Rand, way int) dossier {
+	d := dossier{lostTag: []string{"ticket/ID"}}
+	for _, kind := range r.Perm(int(recipientKinds)) {
+		d.recipients = append(d.recipients, recipientKind(kind))
+	}
+	ways := [][2]string{
+		{"state pin ticket/ID 1", "state rollback ticket/ID 1"},
+		{"cut create cut-ID ticket/ID", "cut rollback cut-ID --reason test"},
+		{"snapshot save ARCHIVE", "snapshot restore ARCHIVE --agent ticket/ID --yes"},
+	}
+	prepare, goBack := ways[way%len(ways)][0], ways[way%len(ways)][1]
+	d.ticket = []string{"state save ticket/ID --tag open", prepare, "state save ticket/ID --tag closed --tag user=ID", goBack}
+	later := [][]string{
+		{"state save ticket/ID"},
+		{"state save ticket/ID --tag other"},
+		{"state remove ticket/ID 2"},
+		{"agent delete ticket/ID", "agent undelete ticket/ID"},
+		{"agent fork ticket/ID ticket/ID-fork"},
+		{"snapshot save ARCHIVE-2", "snapshot restore ARCHIVE-2 --agent ticket/ID --as ticket/ID-copy --yes"},
+	}
+	for _, i := range r.Perm(len(later))[:3] {
+		d.ticket = append(d.ticket, later[i]...)
+		for _, name := range []string{"ticket/ID-fork", "ticket/ID-copy"} {
+			if strings.Contains(strings.Join(later[i], " "), name) {
+				d.lostTag = append(d.lostTag, name)
+			}
+		}
+	}
+	if r.IntN(2) == 0 {
+		d.ticket = append(d.ticket, "agent delete ticket/ID")
+	}
+	return d
+}

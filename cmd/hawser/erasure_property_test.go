@@ -146,7 +146,7 @@ func (o operator) reportOf(got cmdtest.Result) ([]string, string) {
 	o.t.Helper()
 	var r thread.Remains
 	err := json.Unmarshal([]byte(got.Stdout), &r)
-	remaining, want := slices.Concat(r.RestOfThreads, r.RestOfRuns), cmdutil.ExitOK
+	remaining, want := slices.Concat(r.RestOfThreads, r.RestOfRuns, r.Recipients), cmdutil.ExitOK
 	if len(remaining) > 0 {
 		want = cmdutil.ExitConflict
 	}

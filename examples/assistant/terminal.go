@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"strings"
 
 	"github.com/hawserdb/hawser"
@@ -36,7 +37,7 @@ func sendLines(ctx context.Context, c *client.Client, name string) error {
 			latest = rand.Text()
 			message = request{ID: latest, Text: lines.Text()}
 		}
-		if _, err := client.SendJSON(ctx, c, name, message, client.CreateRecipient()); err != nil {
+		if _, err := client.SendJSON(ctx, c, name, message, client.CreateRecipient("customer="+path.Base(name))); err != nil {
 			return err
 		}
 	}

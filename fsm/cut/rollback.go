@@ -258,7 +258,7 @@ func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, e
 	if epoch > 0 && s.a.Epoch == epoch {
 		s.a.Epoch++
 	}
-	rec, refusal, err := c.CopyVersion(s.a.ID, s.number)
+	rec, refusal, err := c.RollbackVersion(s.a.ID, s.number)
 	if err != nil || refusal != nil {
 		return 0, table.OrDamaged(err, "version of agent "+s.a.ID.String())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/txnlog"
+	"github.com/hawserdb/hawser/internal/codec"
 	"github.com/hawserdb/hawser/internal/warning"
 	"github.com/hawserdb/hawser/txn"
 )
@@ -48,7 +49,7 @@ func (c Cuts) addWarnings(k *cutRecord, r *hawser.RollbackReport) (err error) {
 		if a.Problem != "" {
 			continue
 		}
-		for _, find := range []func(*hawser.AgentRollback) error{l.messages, l.repeats, l.effects, l.runs, l.transactions} {
+		for _, find := range []func(*hawser.AgentRollback) error{l.messages, l.repeats, l.effects, l.runs, l.transactions, l.tags} {
 			if err := find(a); err != nil {
 				return err
 			}
@@ -116,6 +117,25 @@ func (l leftovers) runs(a *hawser.AgentRollback) error {
 	warnIf(isRun && a.Head != a.Number, a, warning.RunRepeats)
 	_, wasRunning := atCut.RunLease()
 	warnIf(wasRunning || atCut.Labels[hawser.LabelCrashed] != "", a, warning.GraphStops)
+	return nil
+}
+
+// tags names the tags that the rollback removes.
+func (l leftovers) tags(a *hawser.AgentRollback) error {
+	if l.State.Level < table.Level11 {
+		return nil
+	}
+	atCut, err := l.Record(a.Agent, a.Number)
+	if err != nil || atCut == nil || atCut.State == hawser.VersionGone { // the agent may have been deleted before a retry
+		return err
+	}
+	head, err := l.Record(a.Agent, a.Head)
+	if err != nil || head == nil {
+		return err
+	}
+	if removed := codec.Without(head.Tags.List, atCut.Tags.List); len(removed) > 0 {
+		a.Warnings = append(a.Warnings, warning.RemovedTags(removed))
+	}
 	return nil
 }
 

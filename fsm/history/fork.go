@@ -97,7 +97,7 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 // copySource returns the record of the fork's first version. It changes nothing if it refuses.
 func (q *Fork) copySource(c Histories) (rec *table.VersionRecord, refusal, err error) {
 	if q.LimitScope == "" {
-		return c.CopyVersion(q.Source, q.Number)
+		return c.copyVersion(q.Source, q.Number)
 	}
 	origin, refusal, err := c.restorable(q.Source, q.Number)
 	if err != nil || refusal != nil {
@@ -107,7 +107,7 @@ func (q *Fork) copySource(c Histories) (rec *table.VersionRecord, refusal, err e
 	if refusal != nil {
 		return nil, refusal, nil
 	}
-	if rec, refusal, err = c.CopyVersion(q.Source, q.Number); rec != nil {
+	if rec, refusal, err = c.copyVersion(q.Source, q.Number); rec != nil {
 		rec.Labels = labels
 	}
 	return rec, refusal, err
@@ -127,10 +127,10 @@ func (c Histories) share(at table.Place) error {
 	return nil
 }
 
-// CopyVersion returns the record for a new version that shares the keyframe or delta of an existing
+// copyVersion returns the record for a new version that shares the keyframe or delta of an existing
 // version, and so needs no storage of its own. It adds a reference to that keyframe or delta.
 // The record has the agent's current tags. Number 0 means the head.
-func (c Histories) CopyVersion(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
+func (c Histories) copyVersion(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
 	origin, refusal, err := c.restorable(id, number)
 	if err != nil || refusal != nil {
 		return nil, refusal, err

@@ -255,7 +255,7 @@ func recordOf(item *snapshot.Version) *table.VersionRecord {
 		Size: uint64(item.Size), Stored: uint64(item.StoredSize), Parent: item.Parent, Epoch: item.Epoch,
 		Created: item.CreatedAt.UnixNano(), Revision: item.Revision, Segment: item.Segment, Position: item.Position, Pinned: item.Pinned,
 		Instance: item.Instance, ContentType: item.ContentType, Schema: item.Schema, Labels: item.Labels,
-		Origin: item.Origin, Derived: item.DerivedFrom, Tags: table.Tags{List: item.Tags, Order: item.Order}, Txn: item.Txn, Resumes: item.Resumes,
+		Origin: item.Origin, Derived: item.DerivedFrom, Tags: table.Tags{List: item.Tags, Order: item.Order, Lost: item.LostTags}, Txn: item.Txn, Resumes: item.Resumes,
 	}
 }
 

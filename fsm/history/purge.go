@@ -103,11 +103,28 @@ func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 			return table.Result{}, err
 		}
 	}
+	if err := c.purgeInbox(a.ID); err != nil {
+		return table.Result{}, err
+	}
 	a.ClearLastError()
 	a.Deleted, a.Changed = c.State.Time, true // restart the tombstone's retention period, because the purge is remembered at least as long as the tombstone
 	res := c.Result()
 	res.Number = a.Head
 	return res, c.recordPurge(a.ID)
+}
+
+// purgeInbox discards the messages that an agent without a version has received while it was claimed, from
+// [table.Level11] on.
+func (c Histories) purgeInbox(id hawser.AgentID) error {
+	if c.State.Level < table.Level11 {
+		return nil
+	}
+	hasMessages, _, err := c.Inboxes.Left(id)
+	if err != nil || !hasMessages {
+		return err
+	}
+	c.Revise()
+	return c.Inboxes.Empty(id)
 }
 
 // parsePurges decodes the cluster's purge counters. A nil value yields zero counters.

@@ -74,7 +74,7 @@ func (r *Rollback) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := quota.Check(c.Tx, "rollback", quota.Growth{Agent: a}); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
-	rec, refusal, err := c.CopyVersion(r.Agent, r.Number)
+	rec, refusal, err := c.RollbackVersion(r.Agent, r.Number)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -87,6 +87,21 @@ func (r *Rollback) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	return res, c.RecordRollback(a, res.Number, r.Number)
+}
+
+// RollbackVersion returns the record of the version that rolls an agent back to its version number. From
+// [table.Level11] on, it has that version's tags and order, and lists the agent's other tags as lost.
+func (c Histories) RollbackVersion(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
+	rec, refusal, err = c.copyVersion(id, number)
+	if rec == nil || c.State.Level < table.Level11 {
+		return rec, refusal, err
+	}
+	origin, err := c.Record(id, rec.Origin.Number)
+	if err != nil || origin == nil {
+		return nil, nil, table.DamagedOr(err, "record", id, number)
+	}
+	rec.Tags = origin.Tags.RestoredOver(rec.Tags)
+	return rec, nil, nil
 }
 
 // RecordRollback notifies the effect journal, the running step and the transaction log that the agent's

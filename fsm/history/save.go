@@ -78,6 +78,9 @@ type Save struct {
 	Effects []effect.EffectEnd
 	// Tags, if not nil, replaces the agent's tags. It needs [table.Level5].
 	Tags *table.Tags
+	// RestoresTags is set if Tags are those of an earlier version. The agent then loses its other tags as
+	// in a [Rollback]. It needs [table.Level11].
+	RestoresTags bool
 	// Restored is set if the state comes from an archive. It needs [table.Level7].
 	Restored *RestoredFrom
 	// Commits holds the encoded snapshot.StepCommit items that belong to the restored version. It needs
@@ -102,7 +105,7 @@ func (s *Save) Fields(f *table.Fields) {
 	f.Grow(len(s.Content.Data) + 512) // 512 bytes are usually enough for the other fields
 	f.Agent(&s.Agent)
 	s.Request.Fields(f)
-	s.conditionFields(f)
+	tagsRecipients := s.conditionFields(f)
 	f.Uint(&s.Fence)
 	creates, endsLease, hasTags := s.creates(), !s.EndLease.IsZero(), s.Tags != nil
 	isRestored := s.Restored != nil
@@ -115,6 +118,9 @@ func (s *Save) Fields(f *table.Fields) {
 			s.Tags = new(table.Tags)
 		}
 		s.Tags.Fields(f)
+		if s.RestoresTags {
+			table.TagList(f, &s.Tags.Lost)
+		}
 	}
 	if isRestored {
 		if f.Decoding() {
@@ -141,6 +147,12 @@ func (s *Save) Fields(f *table.Fields) {
 			f.Bool(&s.Emit[i].Create)
 		}
 		f.Check(s.creates())
+	}
+	if tagsRecipients {
+		for i := range s.Emit {
+			table.TagList(f, &s.Emit[i].Tags)
+		}
+		f.Check(s.TagsRecipients())
 	}
 	f.Content(&s.Content)
 }
@@ -252,10 +264,10 @@ func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, 
 // store creates the version of a save that passed its checks, unless the delta or the quota does
 // not allow it.
 func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result, error) {
-	var missing []*table.Agent
-	if ids := s.recipientsToCreate(); len(ids) > 0 {
+	var missing []recipient
+	if wanted := s.recipientsToCreate(); len(wanted) > 0 {
 		var refusal, err error
-		if missing, refusal, err = c.checkRecipients("save", ids, quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
+		if missing, refusal, err = c.checkRecipients("save", wanted, quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
 			return c.RefuseOr(refusal, err)
 		}
 	}
@@ -303,8 +315,10 @@ func (s *Save) Check() error {
 		return table.Invalid("save", "invalid list of agents that must be missing")
 	case s.Keep != nil && len(s.Keep.Except) > step.MaxScopes:
 		return table.Invalid("save", "too many scopes to forget")
-	case s.Tags != nil && !s.Tags.IsValid():
+	case !s.hasValidTags():
 		return table.Invalid("save", "invalid tags")
+	case !s.hasValidRecipientTags():
+		return table.Invalid("save", "invalid tags of a recipient")
 	case s.IfUnowned && (s.Fence != 0 || s.Force):
 		return table.Invalid("save", "a save that requires an unowned agent cannot have a fence or be forced")
 	case !s.EndLease.IsZero() && (s.Fence == 0 || s.Force):
@@ -463,6 +477,11 @@ func (c Histories) addVersion(a *table.Agent, rec *table.VersionRecord, forced, 
 	}
 	rec.Number, rec.State = a.Head+1, hawser.VersionLive
 	if a.Live == 0 {
+		isTagged, err := c.addFirstTags(a, rec)
+		if err != nil {
+			return table.Result{}, err
+		}
+		keepsTags = keepsTags && !isTagged
 		a.Created, a.Oldest = c.State.Time, rec.Number
 		c.State.Agents++
 	}

@@ -14,10 +14,12 @@ import (
 const MaxMissing = 64
 
 // conditionFields codes Expect, IfMissing, Keep and Commits. With only Expect, the bytes are those of an optional number.
-func (s *Save) conditionFields(f *table.Fields) {
+// Its byte of flags also holds RestoresTags, and the result of [Save.TagsRecipients], which it returns.
+func (s *Save) conditionFields(f *table.Fields) (tagsRecipients bool) {
 	hasExpect, hasMissing := s.Expect != nil, len(s.IfMissing) > 0
 	hasKeep, hasCommits := s.Keep != nil, len(s.Commits) > 0
-	table.Flags(f, &hasExpect, &hasMissing, &hasKeep, &hasCommits)
+	tagsRecipients = s.TagsRecipients()
+	table.Flags(f, &hasExpect, &hasMissing, &hasKeep, &hasCommits, &s.RestoresTags, &tagsRecipients)
 	if hasExpect {
 		if f.Decoding() {
 			s.Expect = new(uint64)
@@ -42,6 +44,7 @@ func (s *Save) conditionFields(f *table.Fields) {
 		}
 		f.Check(len(s.Commits) > 0)
 	}
+	return tagsRecipients
 }
 
 func (s *Save) hasValidMissing() bool {

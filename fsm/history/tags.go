@@ -4,8 +4,6 @@
 package history
 
 import (
-	"slices"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/tag"
@@ -14,10 +12,36 @@ import (
 
 // tagsAfter returns the tags that agent a has after the save.
 func (s *Save) tagsAfter(c Histories, a *table.Agent) (table.Tags, error) {
-	if s.Tags != nil {
-		return *s.Tags, nil
+	current, err := tag.Of(c.Tx, a.ID, &a.AgentRecord)
+	switch {
+	case err != nil || s.Tags == nil:
+		return current, err
+	case s.RestoresTags:
+		return s.Tags.RestoredOver(current), nil
 	}
-	return tag.Of(c.Tx, a.ID, &a.AgentRecord)
+	return s.Tags.SavedOver(current), nil
+}
+
+func (s *Save) hasValidTags() bool {
+	if s.Tags == nil {
+		return !s.RestoresTags
+	}
+	return s.Tags.IsValid() && (s.RestoresTags || len(s.Tags.Lost) == 0)
+}
+
+// addFirstTags gives rec, the first version of agent a, the tags that a message has left for it, unless rec
+// has its own. It reports whether it has changed rec.
+func (c Histories) addFirstTags(a *table.Agent, rec *table.VersionRecord) (bool, error) {
+	if c.State.Level < table.Level11 || !a.IsTombstone() { // an agent that was never claimed has no such tags
+		return false, nil
+	}
+	tags, err := c.Inboxes.TakeFirstTags(a.ID)
+	if err != nil || len(tags) == 0 || !rec.Tags.IsEmpty() {
+		return false, err
+	}
+	first := table.Tags{List: tags}
+	rec.Tags = first.SavedOver(rec.Tags)
+	return true, nil
 }
 
 // currentTags returns the tags of an agent's newest version.
@@ -50,9 +74,13 @@ func (c Histories) unindex(a *table.Agent, g *trashRecord) (table.Tags, error) {
 //
 // Below [table.Level5], only a leader of an earlier release proposes a version with tags; later leaders
 // refuse the import. That leader stores the archive's label, so this replica must do the same.
+// That also applies to lost tags below [table.Level11].
 func (c Histories) importTags(a *table.Agent, rec *table.VersionRecord) error {
 	if c.State.Level < table.Level5 {
 		rec.Labels, rec.Tags = codec.PackTags(rec.Labels, rec.Tags), table.Tags{}
+	}
+	if c.State.Level < table.Level11 {
+		rec.Labels, rec.Tags.Lost = codec.PackTags(rec.Labels, table.Tags{Lost: rec.Tags.Lost}), nil
 	}
 	if rec.Number != a.Live {
 		return nil
@@ -74,6 +102,6 @@ func (v *View) DeletedWithTags(id hawser.AgentID, tags []string) (hawser.Deleted
 	}
 	now, err := v.agentOrFloor(id)
 	deleted := g.summary(id)
-	deleted.Recreated = now.Live != 0 || slices.ContainsFunc(tags, func(t string) bool { return !slices.Contains(newest.Tags.List, t) })
+	deleted.Recreated = now.Live != 0 || len(codec.Without(tags, tag.Terms(newest.Tags))) > 0
 	return deleted, err
 }

@@ -42,15 +42,22 @@ type inboxRecord struct {
 	// reset is the revision of the last rollback to a cut, or 0. It is stored from
 	// [table.Level7] on.
 	reset uint64
+	// firstTags are the tags for the agent's first version; see [Inboxes.KeepFirstTags]. They are stored
+	// from [table.Level11] on.
+	firstTags []string
 }
 
 // Fields implements [table.Record].
 func (r *inboxRecord) Fields(f *table.Fields) {
 	f.Format()
 	f.Uint(&r.last, &r.first, &r.count, &r.bytes, &r.floor, &r.cleared)
-	if f.More(r.reset != 0) {
+	if f.More(r.reset != 0 || len(r.firstTags) > 0) {
 		f.Uint(&r.reset)
-		f.Check(r.reset != 0)
+		if f.More(len(r.firstTags) > 0) {
+			table.TagList(f, &r.firstTags)
+			f.Check(len(r.firstTags) > 0)
+		}
+		f.Check(r.reset != 0 || len(r.firstTags) > 0)
 	}
 	f.Check(r.cleared <= r.floor && r.floor < r.first && r.first <= r.last+1 && r.count <= r.last+1-r.first)
 }
@@ -385,9 +392,10 @@ func (c Inboxes) Empty(id hawser.AgentID) error {
 		return err
 	}
 	box, err := c.inbox(id)
-	if err != nil || box.count == 0 {
+	if err != nil || (box.count == 0 && len(box.firstTags) == 0) {
 		return err
 	}
+	box.firstTags = nil
 	box.floor, box.first, box.count, box.bytes = box.last, box.last+1, 0, 0
 	c.putInbox(id, box)
 	c.MarkGarbage(id, true)

@@ -38,6 +38,9 @@ type Emission struct {
 	// Create makes the message create its recipient if the recipient does not exist. The enclosing
 	// save encodes this field; the Fields method of this type does not.
 	Create bool
+	// Tags are the sorted tags of a recipient that the message creates. They need [table.Level11], and
+	// are encoded like Create.
+	Tags []string
 }
 
 // Fields implements [table.Record].
@@ -232,6 +235,9 @@ func CheckMoves(agent hawser.AgentID, consume []uint64, emit []Emission) error {
 			return err
 		}
 		size += int(messageSize(e.Labels, e.Payload)) + len(e.Agent.Name)
+		for _, tag := range e.Tags {
+			size += len(tag)
+		}
 	}
 	if size > maxEmittedBytes {
 		return hawser.Errorf(hawser.CodeTooLarge, "save", agent.String(), "the save sends %d bytes of messages, the limit is %d", size, maxEmittedBytes)

@@ -71,7 +71,7 @@ type AgentRecord struct {
 	// Streaming is set if the agent's output stream has an open turn: output without a step name
 	// that is not yet committed or reset. It is stored from [Level4] on.
 	Streaming bool
-	// Tagged is set if the version Live has tags, from [Level5] on.
+	// Tagged is set if the version Live has tags or lost tags, from [Level5] on.
 	Tagged bool
 	// Retention spares the agent, and its versions up to SparedUpTo, until the time SparedUntil. An
 	// undelete sets both fields, from [Level7] on.

@@ -52,6 +52,13 @@ func Some[T any](f *Fields, v **T) bool { return codec.Some(f, v) }
 // Items encodes or decodes the length of a list; see [codec.Items].
 func Items[T any](f *Fields, size int, items *[]T) []T { return codec.Items(f, size, items) }
 
+// TagList encodes or decodes a list of tags.
+func TagList(f *Fields, tags *[]string) {
+	for i := range Items(f, 1, tags) {
+		f.String(&(*tags)[i])
+	}
+}
+
 // Flags encodes or decodes up to eight values as one byte. If only the first is set, the byte is the
 // same as that of [Fields.Bool], so a later feature level can add the others to a record.
 func Flags(f *Fields, flags ...*bool) {

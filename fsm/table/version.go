@@ -100,7 +100,8 @@ func (c *VersionRecord) Head(f *Fields) {
 
 func (c *VersionRecord) optionalFields(f *Fields) {
 	hasOrigin, hasTags, resumes := !c.Origin.IsZero(), !c.Tags.IsEmpty(), c.Resumes != 0
-	if Flags(f, &hasOrigin, &hasTags, &resumes); hasOrigin {
+	hasLost := len(c.Tags.Lost) > 0
+	if Flags(f, &hasOrigin, &hasTags, &resumes, &hasLost); hasOrigin {
 		f.Ref(&c.Origin)
 		f.Check(!c.Origin.IsZero())
 	}
@@ -111,6 +112,10 @@ func (c *VersionRecord) optionalFields(f *Fields) {
 	if resumes {
 		f.Uint(&c.Resumes)
 		f.Check(c.Resumes != 0)
+	}
+	if hasLost {
+		TagList(f, &c.Tags.Lost)
+		f.Check(len(c.Tags.Lost) > 0)
 	}
 }
 
@@ -130,7 +135,7 @@ func (c *VersionRecord) Version(id hawser.AgentID) hawser.Version {
 		Instance: c.Instance, Labels: c.Labels, ContentType: c.ContentType, Schema: c.Schema,
 		CreatedAt: Unix(c.Created), Revision: c.Revision, State: c.State, StoredSize: int64(c.Stored),
 		Origin: c.Origin, DerivedFrom: c.Derived, Pinned: c.Pinned, Txn: c.Txn, MovedMessages: len(c.Moved) > 0,
-		Tags: c.Tags.List, Order: c.Tags.Order, Resumes: c.Resumes,
+		Tags: c.Tags.List, LostTags: c.Tags.Lost, Order: c.Tags.Order, Resumes: c.Resumes,
 	}
 }
 

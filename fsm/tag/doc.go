@@ -18,6 +18,8 @@
 // tag of an agent is in two lists: one with the empty scope, and one whose scope is the first segment
 // of the name. A query for a customer's chats thus skips that customer's runs.
 //
+// An agent that has lost tags is also in the lists that [Lost] names, for its lost and its current tags.
+//
 // The part of a key after the list is the agent's position. It is the same in all lists, so a query
 // scans the list of its first tag, and checks each other tag with one read.
 package tag

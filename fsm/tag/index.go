@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec"
 )
 
 // The second byte of a key.
@@ -26,22 +27,41 @@ func Of(tx *table.Tx, id hawser.AgentID, a *table.AgentRecord) (table.Tags, erro
 		return table.Tags{}, nil
 	}
 	head, err := tx.Record(id, a.Live)
-	if err != nil || head == nil || head.Tags.IsEmpty() {
+	if err != nil || head == nil || (head.Tags.IsEmpty() && len(head.Tags.Lost) == 0) {
 		return table.Tags{}, table.DamagedOr(err, "tags of version", id, a.Live)
 	}
 	return head.Tags, nil
+}
+
+// Lost returns the terms of a query for the agents that have lost tags, and that have or have lost each
+// of the given tags. No tag equals such a term, because it begins with a control character.
+func Lost(tags []string) []string {
+	terms := make([]string, len(tags))
+	for i, tag := range tags {
+		terms[i] = "\x01" + tag
+	}
+	return terms
+}
+
+// Terms returns the terms by which a query finds an agent.
+func Terms(tags table.Tags) []string {
+	if len(tags.Lost) == 0 {
+		return tags.List
+	}
+	return slices.Concat(tags.List, Lost(tags.List), Lost(tags.Lost))
 }
 
 // Set indexes a live agent under tags, and removes it from the lists of its previous tags. Call Set
 // before a.Live changes. a.Created must not change while the agent has tags in the index.
 func Set(tx *table.Tx, a *table.Agent, tags table.Tags) error {
 	old, err := Of(tx, a.ID, &a.AgentRecord)
-	if err != nil || old.Order == tags.Order && slices.Equal(old.List, tags.List) {
+	before, after := Terms(old), Terms(tags)
+	if err != nil || (old.Order == tags.Order && slices.Equal(before, after)) {
 		return err
 	}
-	removed, added := old.List, tags.List
+	removed, added := before, after
 	if old.Order == tags.Order {
-		removed, added = without(old.List, tags.List), without(tags.List, old.List)
+		removed, added = codec.Without(before, after), codec.Without(after, before)
 	}
 	for _, key := range keysOf(familyLive, a.ID, removed, livePosition(a, old.Order)) {
 		tx.Delete(key)
@@ -49,7 +69,7 @@ func Set(tx *table.Tx, a *table.Agent, tags table.Tags) error {
 	for _, key := range keysOf(familyLive, a.ID, added, livePosition(a, tags.Order)) {
 		tx.Set(key, []byte(a.ID.Name))
 	}
-	a.Tagged, a.Changed = !tags.IsEmpty(), true
+	a.Tagged, a.Changed = len(after) > 0, true
 	return nil
 }
 
@@ -78,10 +98,10 @@ func RemoveDeleted(tx *table.Tx, id hawser.AgentID, records []table.AgentRecord)
 
 func deletedKeys(tx *table.Tx, id hawser.AgentID, was *table.AgentRecord) ([][]byte, error) {
 	tags, err := Of(tx, id, was)
-	if tags.IsEmpty() {
+	if err != nil || !was.Tagged {
 		return nil, err
 	}
-	return keysOf(familyDeleted, id, tags.List, binary.BigEndian.AppendUint64(digest(id.Name), was.Live)), nil
+	return keysOf(familyDeleted, id, Terms(tags), binary.BigEndian.AppendUint64(digest(id.Name), was.Live)), nil
 }
 
 func livePosition(a *table.Agent, order uint64) []byte {
@@ -113,8 +133,4 @@ func digest(text string) []byte {
 func firstSegment(name string) string {
 	first, _, _ := strings.Cut(name, "/")
 	return first
-}
-
-func without(tags, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return slices.Contains(others, tag) })
 }

@@ -27,6 +27,8 @@ const (
 	TxnBlocked     Kind = "txn_blocked"
 	TxnUnprotected Kind = "txn_unprotected"
 	AgentsBelow    Kind = "agents_below"
+	TagsRemoved    Kind = "tags_removed"
+	TagsKept       Kind = "tags_kept"
 	Unknown        Kind = "unknown"
 )
 
@@ -46,6 +48,7 @@ const (
 	ExternalWork         = "its work outside Hawser, such as in a database, is not undone for "
 	OutsidersKeep        = "participants that are not rolled back keep their part of "
 	TxnsUnchecked        = "not all of its transactions could be checked; their work in a database or in agents outside the cut is not undone"
+	removedTagsStart     = "it loses the tags "
 	blockedStart         = "the undone transaction"
 )
 
@@ -64,6 +67,7 @@ var kinds = []struct {
 	{ExternalWork, TxnUndone},
 	{OutsidersKeep, TxnUndone},
 	{blockedStart, TxnBlocked},
+	{removedTagsStart, TagsRemoved},
 }
 
 // KindOf classifies a node's warning.
@@ -74,6 +78,11 @@ func KindOf(text string) Kind {
 		}
 	}
 	return Unknown
+}
+
+// RemovedTags returns the warning of a rollback that removes tags.
+func RemovedTags(tags []string) string {
+	return fmt.Sprintf(removedTagsStart+"%q, which this version did not have; an erasure by one of them names the agent, but does not purge it", tags)
 }
 
 // Blocked returns the warning of a rollback that undoes commits of at-most-once IDs. ids must not

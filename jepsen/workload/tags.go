@@ -91,7 +91,11 @@ func changeTagged(ctx context.Context, conn *client.Client, op *history.Op, rng 
 	case 3:
 		_, err = a.Fork(ctx, name())
 	case 4:
-		op.Reason, op.Agents = "rollback", head.Tags
+		var parent hawser.Version
+		if parent, err = a.ShowVersion(ctx, head.Parent); err != nil {
+			return err
+		}
+		op.Reason, op.Agents = "rollback", parent.Tags
 		made, err = a.Rollback(ctx, head.Parent, expect)
 	case 5:
 		op.Reason, op.Agents = "save without tags", head.Tags

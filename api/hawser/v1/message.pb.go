@@ -397,7 +397,10 @@ type SendRequest struct {
 	// Send nothing, but check a question that was sent with the same fields. The error MESSAGE_GONE
 	// means that the question must be sent again, and REFUSED that it will get no answer. Nodes
 	// before 0.6.0 treat the request as a retry.
-	Check         bool `protobuf:"varint,10,opt,name=check,proto3" json:"check,omitempty"`
+	Check bool `protobuf:"varint,10,opt,name=check,proto3" json:"check,omitempty"`
+	// With create, the tags of the new agent. An existing agent keeps its tags. This requires feature
+	// level 11.
+	Tags          []string `protobuf:"bytes,11,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,6 +503,13 @@ func (x *SendRequest) GetCheck() bool {
 		return x.Check
 	}
 	return false
+}
+
+func (x *SendRequest) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
 }
 
 type SendResponse struct {
@@ -843,6 +853,217 @@ func (x *ListMessagesResponse) GetBytes() uint64 {
 	return 0
 }
 
+type ListUnstartedRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Select the recipients whose names start with these segments.
+	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// The page size, at most 1,000. 0 means 100.
+	Limit         uint32       `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken     string       `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read          *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUnstartedRequest) Reset() {
+	*x = ListUnstartedRequest{}
+	mi := &file_hawser_v1_message_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUnstartedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUnstartedRequest) ProtoMessage() {}
+
+func (x *ListUnstartedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_message_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUnstartedRequest.ProtoReflect.Descriptor instead.
+func (*ListUnstartedRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListUnstartedRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListUnstartedRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListUnstartedRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListUnstartedRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListUnstartedRequest) GetRead() *ReadOptions {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+// Unstarted is an agent without a saved state, together with one sender of its pending messages.
+type Unstarted struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Tags  []string               `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	// The name of the sending agent, in the same namespace.
+	Sender string `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
+	// Set if the version that sent the message has been purged.
+	SenderPurged  bool `protobuf:"varint,4,opt,name=sender_purged,json=senderPurged,proto3" json:"sender_purged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Unstarted) Reset() {
+	*x = Unstarted{}
+	mi := &file_hawser_v1_message_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Unstarted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Unstarted) ProtoMessage() {}
+
+func (x *Unstarted) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_message_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Unstarted.ProtoReflect.Descriptor instead.
+func (*Unstarted) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Unstarted) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *Unstarted) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Unstarted) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+func (x *Unstarted) GetSenderPurged() bool {
+	if x != nil {
+		return x.SenderPurged
+	}
+	return false
+}
+
+type ListUnstartedResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Sorted by agent. An agent may be listed with the same sender more than once.
+	Unstarted []*Unstarted `protobuf:"bytes,2,rep,name=unstarted,proto3" json:"unstarted,omitempty"`
+	// Empty on the last page. Any page may be short or empty.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUnstartedResponse) Reset() {
+	*x = ListUnstartedResponse{}
+	mi := &file_hawser_v1_message_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUnstartedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUnstartedResponse) ProtoMessage() {}
+
+func (x *ListUnstartedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_message_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUnstartedResponse.ProtoReflect.Descriptor instead.
+func (*ListUnstartedResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ListUnstartedResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListUnstartedResponse) GetUnstarted() []*Unstarted {
+	if x != nil {
+		return x.Unstarted
+	}
+	return nil
+}
+
+func (x *ListUnstartedResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 type DropMessageRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Agent  *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -858,7 +1079,7 @@ type DropMessageRequest struct {
 
 func (x *DropMessageRequest) Reset() {
 	*x = DropMessageRequest{}
-	mi := &file_hawser_v1_message_proto_msgTypes[12]
+	mi := &file_hawser_v1_message_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +1091,7 @@ func (x *DropMessageRequest) String() string {
 func (*DropMessageRequest) ProtoMessage() {}
 
 func (x *DropMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[12]
+	mi := &file_hawser_v1_message_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +1104,7 @@ func (x *DropMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropMessageRequest.ProtoReflect.Descriptor instead.
 func (*DropMessageRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{12}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DropMessageRequest) GetAgent() *Agent {
@@ -930,7 +1151,7 @@ type DropMessageResponse struct {
 
 func (x *DropMessageResponse) Reset() {
 	*x = DropMessageResponse{}
-	mi := &file_hawser_v1_message_proto_msgTypes[13]
+	mi := &file_hawser_v1_message_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1163,7 @@ func (x *DropMessageResponse) String() string {
 func (*DropMessageResponse) ProtoMessage() {}
 
 func (x *DropMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[13]
+	mi := &file_hawser_v1_message_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1176,7 @@ func (x *DropMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropMessageResponse.ProtoReflect.Descriptor instead.
 func (*DropMessageResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{13}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DropMessageResponse) GetHeader() *Header {
@@ -995,7 +1216,7 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\x13EndSessionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05ended\x18\x02 \x01(\x04R\x05ended\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xf4\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\x88\x03\n" +
 	"\vSendRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -1009,7 +1230,8 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\x05fence\x18\b \x01(\x04R\x05fence\x12\x16\n" +
 	"\x06create\x18\t \x01(\bR\x06create\x12\x14\n" +
 	"\x05check\x18\n" +
-	" \x01(\bR\x05check\x1a9\n" +
+	" \x01(\bR\x05check\x12\x12\n" +
+	"\x04tags\x18\v \x03(\tR\x04tags\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x01\n" +
@@ -1038,7 +1260,23 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\bmessages\x18\x02 \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\"\xa2\x01\n" +
+	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\"\xad\x01\n" +
+	"\x14ListUnstartedRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12*\n" +
+	"\x04read\x18\x05 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\x84\x01\n" +
+	"\tUnstarted\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x12\n" +
+	"\x04tags\x18\x02 \x03(\tR\x04tags\x12\x16\n" +
+	"\x06sender\x18\x03 \x01(\tR\x06sender\x12#\n" +
+	"\rsender_purged\x18\x04 \x01(\bR\fsenderPurged\"\x9e\x01\n" +
+	"\x15ListUnstartedResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x122\n" +
+	"\tunstarted\x18\x02 \x03(\v2\x14.hawser.v1.UnstartedR\tunstarted\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xa2\x01\n" +
 	"\x12DropMessageRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
@@ -1048,14 +1286,15 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"generation\x18\x05 \x01(\x04R\n" +
 	"generation\"@\n" +
 	"\x13DropMessageResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header2\x8d\x04\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header2\xe1\x04\n" +
 	"\bMessages\x12L\n" +
 	"\vOpenSession\x12\x1d.hawser.v1.OpenSessionRequest\x1a\x1e.hawser.v1.OpenSessionResponse\x12O\n" +
 	"\fCloseSession\x12\x1e.hawser.v1.CloseSessionRequest\x1a\x1f.hawser.v1.CloseSessionResponse\x12L\n" +
 	"\vEndSessions\x12\x1d.hawser.v1.EndSessionsRequest\x1a\x1e.hawser.v1.EndSessionsResponse\x127\n" +
 	"\x04Send\x12\x16.hawser.v1.SendRequest\x1a\x17.hawser.v1.SendResponse\x12<\n" +
 	"\x05Inbox\x12\x17.hawser.v1.InboxRequest\x1a\x18.hawser.v1.InboxResponse0\x01\x12O\n" +
-	"\fListMessages\x12\x1e.hawser.v1.ListMessagesRequest\x1a\x1f.hawser.v1.ListMessagesResponse\x12L\n" +
+	"\fListMessages\x12\x1e.hawser.v1.ListMessagesRequest\x1a\x1f.hawser.v1.ListMessagesResponse\x12R\n" +
+	"\rListUnstarted\x12\x1f.hawser.v1.ListUnstartedRequest\x1a .hawser.v1.ListUnstartedResponse\x12L\n" +
 	"\vDropMessage\x12\x1d.hawser.v1.DropMessageRequest\x1a\x1e.hawser.v1.DropMessageResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
 var (
@@ -1070,7 +1309,7 @@ func file_hawser_v1_message_proto_rawDescGZIP() []byte {
 	return file_hawser_v1_message_proto_rawDescData
 }
 
-var file_hawser_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_hawser_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_hawser_v1_message_proto_goTypes = []any{
 	(*OpenSessionRequest)(nil),    // 0: hawser.v1.OpenSessionRequest
 	(*OpenSessionResponse)(nil),   // 1: hawser.v1.OpenSessionResponse
@@ -1084,53 +1323,62 @@ var file_hawser_v1_message_proto_goTypes = []any{
 	(*InboxResponse)(nil),         // 9: hawser.v1.InboxResponse
 	(*ListMessagesRequest)(nil),   // 10: hawser.v1.ListMessagesRequest
 	(*ListMessagesResponse)(nil),  // 11: hawser.v1.ListMessagesResponse
-	(*DropMessageRequest)(nil),    // 12: hawser.v1.DropMessageRequest
-	(*DropMessageResponse)(nil),   // 13: hawser.v1.DropMessageResponse
-	nil,                           // 14: hawser.v1.SendRequest.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
-	(*Header)(nil),                // 16: hawser.v1.Header
-	(*Agent)(nil),                 // 17: hawser.v1.Agent
-	(*ReadOptions)(nil),           // 18: hawser.v1.ReadOptions
-	(*Message)(nil),               // 19: hawser.v1.Message
+	(*ListUnstartedRequest)(nil),  // 12: hawser.v1.ListUnstartedRequest
+	(*Unstarted)(nil),             // 13: hawser.v1.Unstarted
+	(*ListUnstartedResponse)(nil), // 14: hawser.v1.ListUnstartedResponse
+	(*DropMessageRequest)(nil),    // 15: hawser.v1.DropMessageRequest
+	(*DropMessageResponse)(nil),   // 16: hawser.v1.DropMessageResponse
+	nil,                           // 17: hawser.v1.SendRequest.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*Header)(nil),                // 19: hawser.v1.Header
+	(*Agent)(nil),                 // 20: hawser.v1.Agent
+	(*ReadOptions)(nil),           // 21: hawser.v1.ReadOptions
+	(*Message)(nil),               // 22: hawser.v1.Message
 }
 var file_hawser_v1_message_proto_depIdxs = []int32{
-	15, // 0: hawser.v1.OpenSessionRequest.deadline:type_name -> google.protobuf.Timestamp
-	16, // 1: hawser.v1.OpenSessionResponse.header:type_name -> hawser.v1.Header
-	16, // 2: hawser.v1.CloseSessionResponse.header:type_name -> hawser.v1.Header
-	16, // 3: hawser.v1.EndSessionsResponse.header:type_name -> hawser.v1.Header
-	17, // 4: hawser.v1.SendRequest.agent:type_name -> hawser.v1.Agent
-	14, // 5: hawser.v1.SendRequest.labels:type_name -> hawser.v1.SendRequest.LabelsEntry
-	16, // 6: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
-	15, // 7: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
-	17, // 8: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
-	18, // 9: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
-	16, // 10: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
-	19, // 11: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
-	17, // 12: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
-	18, // 13: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
-	16, // 14: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
-	19, // 15: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
-	17, // 16: hawser.v1.DropMessageRequest.agent:type_name -> hawser.v1.Agent
-	16, // 17: hawser.v1.DropMessageResponse.header:type_name -> hawser.v1.Header
-	0,  // 18: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
-	2,  // 19: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
-	4,  // 20: hawser.v1.Messages.EndSessions:input_type -> hawser.v1.EndSessionsRequest
-	6,  // 21: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
-	8,  // 22: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
-	10, // 23: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
-	12, // 24: hawser.v1.Messages.DropMessage:input_type -> hawser.v1.DropMessageRequest
-	1,  // 25: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
-	3,  // 26: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
-	5,  // 27: hawser.v1.Messages.EndSessions:output_type -> hawser.v1.EndSessionsResponse
-	7,  // 28: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
-	9,  // 29: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
-	11, // 30: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
-	13, // 31: hawser.v1.Messages.DropMessage:output_type -> hawser.v1.DropMessageResponse
-	25, // [25:32] is the sub-list for method output_type
-	18, // [18:25] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	18, // 0: hawser.v1.OpenSessionRequest.deadline:type_name -> google.protobuf.Timestamp
+	19, // 1: hawser.v1.OpenSessionResponse.header:type_name -> hawser.v1.Header
+	19, // 2: hawser.v1.CloseSessionResponse.header:type_name -> hawser.v1.Header
+	19, // 3: hawser.v1.EndSessionsResponse.header:type_name -> hawser.v1.Header
+	20, // 4: hawser.v1.SendRequest.agent:type_name -> hawser.v1.Agent
+	17, // 5: hawser.v1.SendRequest.labels:type_name -> hawser.v1.SendRequest.LabelsEntry
+	19, // 6: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
+	18, // 7: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
+	20, // 8: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
+	21, // 9: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
+	19, // 10: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
+	22, // 11: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
+	20, // 12: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
+	21, // 13: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
+	19, // 14: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
+	22, // 15: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
+	21, // 16: hawser.v1.ListUnstartedRequest.read:type_name -> hawser.v1.ReadOptions
+	20, // 17: hawser.v1.Unstarted.agent:type_name -> hawser.v1.Agent
+	19, // 18: hawser.v1.ListUnstartedResponse.header:type_name -> hawser.v1.Header
+	13, // 19: hawser.v1.ListUnstartedResponse.unstarted:type_name -> hawser.v1.Unstarted
+	20, // 20: hawser.v1.DropMessageRequest.agent:type_name -> hawser.v1.Agent
+	19, // 21: hawser.v1.DropMessageResponse.header:type_name -> hawser.v1.Header
+	0,  // 22: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
+	2,  // 23: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
+	4,  // 24: hawser.v1.Messages.EndSessions:input_type -> hawser.v1.EndSessionsRequest
+	6,  // 25: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
+	8,  // 26: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
+	10, // 27: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
+	12, // 28: hawser.v1.Messages.ListUnstarted:input_type -> hawser.v1.ListUnstartedRequest
+	15, // 29: hawser.v1.Messages.DropMessage:input_type -> hawser.v1.DropMessageRequest
+	1,  // 30: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
+	3,  // 31: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
+	5,  // 32: hawser.v1.Messages.EndSessions:output_type -> hawser.v1.EndSessionsResponse
+	7,  // 33: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
+	9,  // 34: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
+	11, // 35: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
+	14, // 36: hawser.v1.Messages.ListUnstarted:output_type -> hawser.v1.ListUnstartedResponse
+	16, // 37: hawser.v1.Messages.DropMessage:output_type -> hawser.v1.DropMessageResponse
+	30, // [30:38] is the sub-list for method output_type
+	22, // [22:30] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_message_proto_init() }
@@ -1146,7 +1394,7 @@ func file_hawser_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_message_proto_rawDesc), len(file_hawser_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,13 +22,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Messages_OpenSession_FullMethodName  = "/hawser.v1.Messages/OpenSession"
-	Messages_CloseSession_FullMethodName = "/hawser.v1.Messages/CloseSession"
-	Messages_EndSessions_FullMethodName  = "/hawser.v1.Messages/EndSessions"
-	Messages_Send_FullMethodName         = "/hawser.v1.Messages/Send"
-	Messages_Inbox_FullMethodName        = "/hawser.v1.Messages/Inbox"
-	Messages_ListMessages_FullMethodName = "/hawser.v1.Messages/ListMessages"
-	Messages_DropMessage_FullMethodName  = "/hawser.v1.Messages/DropMessage"
+	Messages_OpenSession_FullMethodName   = "/hawser.v1.Messages/OpenSession"
+	Messages_CloseSession_FullMethodName  = "/hawser.v1.Messages/CloseSession"
+	Messages_EndSessions_FullMethodName   = "/hawser.v1.Messages/EndSessions"
+	Messages_Send_FullMethodName          = "/hawser.v1.Messages/Send"
+	Messages_Inbox_FullMethodName         = "/hawser.v1.Messages/Inbox"
+	Messages_ListMessages_FullMethodName  = "/hawser.v1.Messages/ListMessages"
+	Messages_ListUnstarted_FullMethodName = "/hawser.v1.Messages/ListUnstarted"
+	Messages_DropMessage_FullMethodName   = "/hawser.v1.Messages/DropMessage"
 )
 
 // MessagesClient is the client API for Messages service.
@@ -54,6 +55,9 @@ type MessagesClient interface {
 	Inbox(ctx context.Context, in *InboxRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InboxResponse], error)
 	// ListMessages lists an agent's unconsumed messages, oldest first.
 	ListMessages(ctx context.Context, in *ListMessagesRequest, opts ...grpc.CallOption) (*ListMessagesResponse, error)
+	// ListUnstarted lists the agents that have saved no state but have messages from other agents. An
+	// erasure uses it to find the data that the purged agents have sent.
+	ListUnstarted(ctx context.Context, in *ListUnstartedRequest, opts ...grpc.CallOption) (*ListUnstartedResponse, error)
 	// DropMessage removes a message from an inbox without a save. It needs feature
 	// level 3.
 	DropMessage(ctx context.Context, in *DropMessageRequest, opts ...grpc.CallOption) (*DropMessageResponse, error)
@@ -136,6 +140,16 @@ func (c *messagesClient) ListMessages(ctx context.Context, in *ListMessagesReque
 	return out, nil
 }
 
+func (c *messagesClient) ListUnstarted(ctx context.Context, in *ListUnstartedRequest, opts ...grpc.CallOption) (*ListUnstartedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListUnstartedResponse)
+	err := c.cc.Invoke(ctx, Messages_ListUnstarted_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *messagesClient) DropMessage(ctx context.Context, in *DropMessageRequest, opts ...grpc.CallOption) (*DropMessageResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DropMessageResponse)
@@ -169,6 +183,9 @@ type MessagesServer interface {
 	Inbox(*InboxRequest, grpc.ServerStreamingServer[InboxResponse]) error
 	// ListMessages lists an agent's unconsumed messages, oldest first.
 	ListMessages(context.Context, *ListMessagesRequest) (*ListMessagesResponse, error)
+	// ListUnstarted lists the agents that have saved no state but have messages from other agents. An
+	// erasure uses it to find the data that the purged agents have sent.
+	ListUnstarted(context.Context, *ListUnstartedRequest) (*ListUnstartedResponse, error)
 	// DropMessage removes a message from an inbox without a save. It needs feature
 	// level 3.
 	DropMessage(context.Context, *DropMessageRequest) (*DropMessageResponse, error)
@@ -199,6 +216,9 @@ func (UnimplementedMessagesServer) Inbox(*InboxRequest, grpc.ServerStreamingServ
 }
 func (UnimplementedMessagesServer) ListMessages(context.Context, *ListMessagesRequest) (*ListMessagesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListMessages not implemented")
+}
+func (UnimplementedMessagesServer) ListUnstarted(context.Context, *ListUnstartedRequest) (*ListUnstartedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListUnstarted not implemented")
 }
 func (UnimplementedMessagesServer) DropMessage(context.Context, *DropMessageRequest) (*DropMessageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DropMessage not implemented")
@@ -325,6 +345,24 @@ func _Messages_ListMessages_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Messages_ListUnstarted_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListUnstartedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MessagesServer).ListUnstarted(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Messages_ListUnstarted_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MessagesServer).ListUnstarted(ctx, req.(*ListUnstartedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Messages_DropMessage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DropMessageRequest)
 	if err := dec(in); err != nil {
@@ -369,6 +407,10 @@ var Messages_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListMessages",
 			Handler:    _Messages_ListMessages_Handler,
+		},
+		{
+			MethodName: "ListUnstarted",
+			Handler:    _Messages_ListUnstarted_Handler,
 		},
 		{
 			MethodName: "DropMessage",

@@ -536,7 +536,12 @@ type Tags struct {
 	Tags []string `protobuf:"bytes,1,rep,name=tags,proto3" json:"tags,omitempty"`
 	// The agent's sort key, from 1 to 2^53-1. It requires a tag. The default is the agent's creation
 	// time in Unix microseconds.
-	Order         *uint64 `protobuf:"varint,2,opt,name=order,proto3,oneof" json:"order,omitempty"`
+	Order *uint64 `protobuf:"varint,2,opt,name=order,proto3,oneof" json:"order,omitempty"`
+	// Set if the tags are those of an earlier version, as in a restore from an archive. The tags that
+	// the save removes then count as lost, together with that version's lost tags; see
+	// Version.lost_tags. Both fields require feature level 11.
+	Restored      bool     `protobuf:"varint,3,opt,name=restored,proto3" json:"restored,omitempty"`
+	Lost          []string `protobuf:"bytes,4,rep,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +590,20 @@ func (x *Tags) GetOrder() uint64 {
 	return 0
 }
 
+func (x *Tags) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *Tags) GetLost() []string {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
 // Emission is a message that a save sends.
 type Emission struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -595,7 +614,10 @@ type Emission struct {
 	Payload []byte `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
 	// If the recipient does not exist, create it with an empty first version. This requires feature
 	// level 4.
-	Create        bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
+	Create bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
+	// With create, the tags of the new agent. An existing agent keeps its tags. This requires feature
+	// level 11.
+	Tags          []string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -656,6 +678,13 @@ func (x *Emission) GetCreate() bool {
 		return x.Create
 	}
 	return false
+}
+
+func (x *Emission) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
 }
 
 // StagedVote turns a save into a yes vote in a transaction. The state becomes a version only if the
@@ -1504,7 +1533,10 @@ type FindAgentsRequest struct {
 	// 1 to 4 tags, which must all match. The node scans the agents that have the first tag.
 	Tags []string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty"`
 	// Find the agents that Undelete can restore, in no particular order, instead of the live agents.
-	Deleted       bool `protobuf:"varint,7,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Deleted bool `protobuf:"varint,7,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// Find the agents that have lost tags, and that have or have lost each of the given tags; see
+	// Version.lost_tags. Without tags, find the agents that have lost too many tags to list.
+	Lost          bool `protobuf:"varint,8,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1584,6 +1616,13 @@ func (x *FindAgentsRequest) GetTags() []string {
 func (x *FindAgentsRequest) GetDeleted() bool {
 	if x != nil {
 		return x.Deleted
+	}
+	return false
+}
+
+func (x *FindAgentsRequest) GetLost() bool {
+	if x != nil {
+		return x.Lost
 	}
 	return false
 }
@@ -4439,16 +4478,19 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\fRestoredFrom\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
 	"\ajournal\x18\x02 \x01(\x04R\ajournal\x12!\n" +
-	"\fstep_commits\x18\x03 \x03(\fR\vstepCommits\"?\n" +
+	"\fstep_commits\x18\x03 \x03(\fR\vstepCommits\"o\n" +
 	"\x04Tags\x12\x12\n" +
 	"\x04tags\x18\x01 \x03(\tR\x04tags\x12\x19\n" +
-	"\x05order\x18\x02 \x01(\x04H\x00R\x05order\x88\x01\x01B\b\n" +
-	"\x06_order\"\xd8\x01\n" +
+	"\x05order\x18\x02 \x01(\x04H\x00R\x05order\x88\x01\x01\x12\x1a\n" +
+	"\brestored\x18\x03 \x01(\bR\brestored\x12\x12\n" +
+	"\x04lost\x18\x04 \x03(\tR\x04lostB\b\n" +
+	"\x06_order\"\xec\x01\n" +
 	"\bEmission\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x127\n" +
 	"\x06labels\x18\x02 \x03(\v2\x1f.hawser.v1.Emission.LabelsEntryR\x06labels\x12\x18\n" +
 	"\apayload\x18\x03 \x01(\fR\apayload\x12\x16\n" +
-	"\x06create\x18\x04 \x01(\bR\x06create\x1a9\n" +
+	"\x06create\x18\x04 \x01(\bR\x06create\x12\x12\n" +
+	"\x04tags\x18\x05 \x03(\tR\x04tags\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +
@@ -4512,7 +4554,7 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x0eAgentsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
 	"\x06agents\x18\x02 \x03(\v2\x14.hawser.v1.AgentInfoR\x06agents\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xd8\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xec\x01\n" +
 	"\x11FindAgentsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -4521,7 +4563,8 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"page_token\x18\x04 \x01(\tR\tpageToken\x12*\n" +
 	"\x04read\x18\x05 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x12\n" +
 	"\x04tags\x18\x06 \x03(\tR\x04tags\x12\x18\n" +
-	"\adeleted\x18\a \x01(\bR\adeleted\"\xc8\x01\n" +
+	"\adeleted\x18\a \x01(\bR\adeleted\x12\x12\n" +
+	"\x04lost\x18\b \x01(\bR\x04lost\"\xc8\x01\n" +
 	"\x12FindAgentsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
 	"\x06agents\x18\x02 \x03(\v2\x14.hawser.v1.AgentInfoR\x06agents\x12&\n" +

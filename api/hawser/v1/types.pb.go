@@ -923,7 +923,10 @@ type Version struct {
 	Tags  []string `protobuf:"bytes,26,rep,name=tags,proto3" json:"tags,omitempty"`
 	Order uint64   `protobuf:"varint,27,opt,name=order,proto3" json:"order,omitempty"`
 	// After a rollback to a cut, the version from which the agent continues as if it had stopped there.
-	Resumes       uint64 `protobuf:"varint,28,opt,name=resumes,proto3" json:"resumes,omitempty"`
+	Resumes uint64 `protobuf:"varint,28,opt,name=resumes,proto3" json:"resumes,omitempty"`
+	// The tags that a rollback or a restore has removed, and that the agent has not regained, sorted.
+	// Above 64 tags, the list has one entry, a zero byte.
+	LostTags      []string `protobuf:"bytes,29,rep,name=lost_tags,json=lostTags,proto3" json:"lost_tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1110,6 +1113,13 @@ func (x *Version) GetResumes() uint64 {
 		return x.Resumes
 	}
 	return 0
+}
+
+func (x *Version) GetLostTags() []string {
+	if x != nil {
+		return x.LostTags
+	}
+	return nil
 }
 
 // AgentInfo describes one agent.
@@ -1865,7 +1875,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	" \x01(\x04R\brevision\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb5\x06\n" +
 	"\aVersion\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
@@ -1891,7 +1901,8 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\x0emoved_messages\x18\x19 \x01(\bR\rmovedMessages\x12\x12\n" +
 	"\x04tags\x18\x1a \x03(\tR\x04tags\x12\x14\n" +
 	"\x05order\x18\x1b \x01(\x04R\x05order\x12\x18\n" +
-	"\aresumes\x18\x1c \x01(\x04R\aresumes\x1a9\n" +
+	"\aresumes\x18\x1c \x01(\x04R\aresumes\x12\x1b\n" +
+	"\tlost_tags\x18\x1d \x03(\tR\blostTags\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x13\x10\x19\"\xf8\x02\n" +

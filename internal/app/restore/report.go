@@ -23,6 +23,9 @@ func (p *Plan) report(ctx context.Context) error {
 	for _, s := range p.Steps {
 		v := s.Version.Version
 		v.Labels, v.Origin = s.labels(), hawser.VersionRef{}
+		if s.tracksLostTags && s.keepsTags() {
+			v.Tags = s.To.Version.Tags
+		}
 		facts := rewind.Archived{
 			HasWorked: v.Epoch != 0 || p.work.HasJournal(s.From) || p.work.LastMessage(s.From) > 0,
 			Pending:   p.work.Pending(s.From), Commits: commits[s.From], SourceHead: s.sourceHead,

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -91,9 +92,10 @@ func (c Checker) checkSome(ctx context.Context, all, targets []Target) Report {
 		returnsTo[t.Name] = t.Own
 	}
 	served := c.servedPrefixes(ctx)
+	level := sync.OnceValues(func() (uint32, error) { return c.featureLevel(ctx) })
 	reports := make([]Report, len(targets))
 	c.each(ctx, len(targets), func(ctx context.Context, i int) {
-		a := agentCheck{Checker: c, Target: targets[i], returnsTo: returnsTo}
+		a := agentCheck{Checker: c, Target: targets[i], returnsTo: returnsTo, level: level}
 		if made, ok := c.made[a.Name]; ok {
 			a.rollback = made.Revision
 		}
@@ -127,6 +129,8 @@ type agentCheck struct {
 	// returnsTo maps the names of all targets to their field Own.
 	returnsTo map[string]uint64
 	isServed  bool
+	// level returns the cluster's feature level.
+	level func() (uint32, error)
 	// next is the agent's schedule after the command.
 	next schedule
 	// hasMessages is set if the inbox is not empty.
@@ -139,7 +143,7 @@ func (a *agentCheck) run(ctx context.Context) {
 	a.next = scheduleOf(a.Name, a.Version, a.isServed)
 	err := a.checkInbox(ctx)
 	if !a.IsUnchanged {
-		err = cmp.Or(err, a.readUndone(ctx), a.checkCommits(ctx), a.checkProtection(ctx))
+		err = cmp.Or(err, a.readUndone(ctx), a.checkCommits(ctx), a.checkProtection(ctx), a.checkTags())
 		a.checkWork()
 		a.checkUndone()
 	}

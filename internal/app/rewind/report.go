@@ -15,11 +15,12 @@ import (
 // Finding is one consequence for one agent. Its tags are keys of the commands' output and of the HTTP API.
 type Finding struct {
 	Agent    string       `json:"agent"`
-	Kind     warning.Kind `json:"kind" doc:"work_repeats, work_starts, messages_lost, messages_stay, effects, txn_undone, txn_blocked, txn_unprotected, agents_below or unknown"`
+	Kind     warning.Kind `json:"kind" doc:"work_repeats, work_starts, messages_lost, messages_stay, effects, txn_undone, txn_blocked, txn_unprotected, agents_below, tags_removed, tags_kept or unknown"`
 	Text     string       `json:"text" doc:"a sentence for an operator"`
 	Txns     []string     `json:"txns,omitempty" doc:"up to 1,000 transaction ids"`
 	Messages []uint64     `json:"messages,omitempty" doc:"up to 1,000 message numbers"`
 	Agents   []string     `json:"agents,omitempty" doc:"up to 1,000 agents below the name"`
+	Tags     []string     `json:"tags,omitempty" doc:"the agent's tags that the version lacks"`
 }
 
 // maxListed limits each list of a finding.

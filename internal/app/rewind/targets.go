@@ -76,8 +76,8 @@ func (a *agentCheck) addNodeWarnings() {
 	for _, text := range a.cut.Warnings {
 		kind := warning.KindOf(text)
 		isRunChecked := kind == warning.WorkRepeats && a.next.isRun
-		isIDChecked := kind == warning.TxnBlocked && own.has(kind)
-		if !isRunChecked && !isIDChecked {
+		isListed := (kind == warning.TxnBlocked || kind == warning.TagsRemoved) && own.has(kind)
+		if !isRunChecked && !isListed {
 			a.add(kind, text)
 		}
 	}

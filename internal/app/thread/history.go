@@ -19,7 +19,7 @@ import (
 
 // Rollback returns the subgraphs of a thread to their state at the time of the thread's version
 // number, and then calls rollback. If a step is rejected, Rollback restores the subgraphs. A record of
-// the server also regains the tags of that version. The other agents of the server's thread stay unchanged.
+// the server regains the tags of that version even below [LostTagsLevel]. The other agents of the server's thread stay unchanged.
 func Rollback(ctx context.Context, c *client.Client, name string, number uint64, cond Condition, rollback func() error) error {
 	if err := rollbackCheckpoints(ctx, c, name, number, cond, rollback); err != nil || cond.Fence != 0 {
 		return err

@@ -89,7 +89,7 @@ func VersionToProto(v hawser.Version) *hawserv1.Version {
 	m.Instance, m.Labels, m.ContentType, m.Schema = v.Instance, v.Labels, v.ContentType, v.Schema
 	m.Revision, m.State, m.StoredSize = uint64(v.Revision), hawserv1.VersionState(v.State), uint64(v.StoredSize)
 	m.Pinned, m.Txn, m.MovedMessages = v.Pinned, v.Txn, v.MovedMessages
-	m.Tags, m.Order, m.Resumes = v.Tags, v.Order, v.Resumes
+	m.Tags, m.LostTags, m.Order, m.Resumes = v.Tags, v.LostTags, v.Order, v.Resumes
 	for _, ref := range v.DerivedFrom {
 		m.DerivedFrom = append(m.DerivedFrom, RefToProto(ref))
 	}
@@ -132,6 +132,7 @@ func VersionFromProto(m *hawserv1.Version) hawser.Version {
 
 		MovedMessages: m.GetMovedMessages(),
 		Tags:          m.GetTags(),
+		LostTags:      m.GetLostTags(),
 		Order:         m.GetOrder(),
 		Resumes:       m.GetResumes(),
 	}

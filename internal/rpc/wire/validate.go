@@ -67,6 +67,7 @@ func CheckEmissions(op string, agent hawser.AgentID, emissions []*hawserv1.Emiss
 		return hawser.Errorf(hawser.CodeInvalid, "save", agent.String(), "the save sends %d messages, the limit is %d", n, hawser.MaxEmitted)
 	}
 	size := 0
+	tagsOf := map[hawser.AgentID][]string{}
 	for _, e := range emissions {
 		to, err := AgentFromProto(e.GetAgent())
 		if err != nil {
@@ -75,11 +76,24 @@ func CheckEmissions(op string, agent hawser.AgentID, emissions []*hawserv1.Emiss
 		if to.Namespace != agent.Namespace {
 			return hawser.Errorf(hawser.CodeInvalid, "save", agent.String(), "cannot send a message to %q, which is in another namespace", to)
 		}
-		if err := CheckMessage(op, to, e.GetLabels(), e.GetPayload()); err != nil {
+		labels := MessageLabels(e)
+		if err := CheckMessage(op, to, labels, e.GetPayload()); err != nil {
 			return err
 		}
+		tags, err := RecipientTags(op, to, e.GetCreate(), e.GetTags())
+		if err != nil {
+			return err
+		}
+		if len(tags) > 0 { // the agent gets the tags of all its messages
+			if tagsOf[to], err = RecipientTags(op, to, true, append(tagsOf[to], tags...)); err != nil {
+				return err
+			}
+		}
+		for _, tag := range tags {
+			size += len(tag)
+		}
 		size += len(e.GetPayload()) + len(to.Name)
-		for key, value := range e.GetLabels() {
+		for key, value := range labels {
 			size += len(key) + len(value)
 		}
 	}

@@ -10,7 +10,7 @@ import enum
 import pytest
 from outside import working
 
-from hawserdb import AsyncHawser, Invalid, durable
+from hawserdb import AsyncHawser, Done, Invalid, durable
 
 TEXT = " a,b=ä+%&<i> "
 
@@ -109,3 +109,29 @@ def test_a_child_with_too_many_tags_fails_its_parent(db):
 def test_a_series_refuses_tags():
     with pytest.raises(Invalid, match="cannot have tags"):
         nested.with_tags("x").every("nightly", datetime.timedelta(days=1))
+
+
+def test_a_message_tags_only_the_agent_that_it_creates(db):
+    db.agent("chat/a").send("hello", create=True, tags=[TEXT])
+    db.agent("chat/a").send("again", create=True, tags=["ignored"])
+    with pytest.raises(Invalid, match="pass create=True"):
+        db.agent("chat/a").send("hello", tags=["x"])
+
+    def step(turn):
+        turn.receive()
+        turn.send("expert/a", 1, create=True, tags=[TEXT])
+        turn.send("expert/a", 2, create=True, tags=["x"])
+        turn.send("expert/b", 3, create=True)
+        raise Done
+
+    db.run("chat/a", step, start={})
+    tags = {found.name: found.version.tags for found in db.agents()}
+    assert tags == {"chat/a": (TEXT,), "expert/a": (TEXT, "x"), "expert/b": ()}
+
+
+def test_a_rollback_sets_the_tags_of_its_version(db):
+    ticket = db.agent("ticket/1")
+    ticket.save("open", tags=["open"])
+    ticket.save("closed", tags=["closed"])
+    ticket.rollback(1)
+    assert (names(db, "open"), names(db, "closed")) == (["ticket/1"], [])

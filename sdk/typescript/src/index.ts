@@ -22,7 +22,7 @@ export type {
 } from "./agents/transact.js";
 export { type TxnRequest, VoteNo } from "./agents/votes.js";
 export { HawserError, hasCode, NotDone, type Retry } from "./base/errors.js";
-export type { TagOptions } from "./base/tags.js";
+export type { CreateOptions, TagOptions } from "./base/tags.js";
 export type { AgentInfo, Change, Diff, Version, VersionRef } from "./base/version.js";
 export type { Wake } from "./base/wake.js";
 export { Hawser, type HawserOptions } from "./client/client.js";

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Hawser, NotDone } from "../src/index.js";
+import { done, Hawser, NotDone } from "../src/index.js";
 import { freeBase, type Server, startServer } from "../src/testing.js";
 import * as aged from "./aged.js";
 import { until } from "./relay.js";
@@ -210,6 +210,28 @@ test("a request that a node does not know asks for an upgrade, unlike another in
   }
   const invalid = hawser.call("POST", "renew", { query, body: '{"leases": 1}' });
   await assert.rejects(invalid, { code: "invalid", message: /^(?!.*upgrade)/ });
+});
+
+test("a message tags only the agent that it creates", async () => {
+  const [chat, tag] = [hawser.agent("created/chat"), "user=ä, b"];
+  await chat.send("hello", { create: true, tags: [tag] });
+  await chat.send("again", { create: true, tags: ["ignored"] });
+  await assert.rejects(chat.send("hello", { tags: ["x"] }), /pass create: true/);
+  await hawser.run(
+    chat.name,
+    async (turn) => {
+      await turn.receive();
+      turn.send("created/expert", 1, { create: true, tags: [tag, "x"] });
+      turn.send("created/other", 2, { create: true, tags: [] });
+      return done;
+    },
+    { start: {} },
+  );
+  const found = await all(hawser.agents({ prefix: "created" }));
+  assert.deepEqual(
+    found.map(({ version }) => version?.tags ?? []),
+    [[tag], [tag, "x"], []],
+  );
 });
 
 test("saves replace, keep and remove tags, and lists find them", async () => {

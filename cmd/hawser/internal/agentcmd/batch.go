@@ -70,9 +70,11 @@ type batch struct {
 	verb, done, warning string
 	items               []batchItem
 	change              func(context.Context, batchItem) error
-	// left describes what the change does not reach. review, if set, completes it after the change.
-	left   leftovers
-	review func(*leftovers) error
+	// left describes what the change does not reach. Each of reviews completes it after the change.
+	left    leftovers
+	reviews []func(*batch) error
+	// mayCoverSender reports whether an earlier run of the same erasure may have purged a sender. It may be nil.
+	mayCoverSender func(hawser.Unstarted) bool
 	// isErasure makes the batch fail if left shows that a conversation may remain.
 	isErasure bool
 	// order divides an undelete into stages. It is nil for other commands.
@@ -141,8 +143,10 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 	if err != nil {
 		err = fmt.Errorf("stopped after %s; repeat the command to %s the rest: %w", cmdutil.Plural(changed, "agent"), b.verb, err)
 	}
-	if err == nil && b.review != nil {
-		err = b.review(&b.left)
+	for i := 0; err == nil && i < len(b.reviews); i++ {
+		if err = b.reviews[i](&b); err != nil {
+			err = fmt.Errorf("check for remaining agents: %w", err)
+		}
 	}
 	b.left.print(env)
 	if err = errors.Join(err, printBatch(env, c, b, changed)); err != nil {
@@ -155,10 +159,13 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 		}
 		return changed, &hawser.Error{Code: code, Op: b.verb, Key: prefixKey(c), Msg: "skipped " + cmdutil.Plural(len(left), "agent")}
 	}
-	if b.isErasure && !c.Bool(cmdutil.FlagDryRun) {
-		return changed, b.left.incomplete(prefixKey(c))
+	switch {
+	case !b.isErasure:
+		return changed, nil
+	case c.Bool(cmdutil.FlagDryRun):
+		return changed, b.left.unselected(prefixKey(c))
 	}
-	return changed, nil
+	return changed, b.left.incomplete(prefixKey(c))
 }
 
 func prefixKey(c *cli.Context) string {

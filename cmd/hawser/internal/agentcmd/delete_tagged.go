@@ -70,7 +70,10 @@ func deleteTagged(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cm
 		if err := d.announceForks(&b); err != nil {
 			return cmdutil.Explain(err, cmdutil.Endpoints(c))
 		}
-		b.review = d.review
+		b.reviews = append(b.reviews, d.review, d.reviewLostTags)
+		b.mayCoverSender = func(u hawser.Unstarted) bool { // a purged agent has no tags
+			return thread.IsBelow(u.Sender, c.String(cmdutil.FlagPrefix)) && d.search.MayBeOfPerson(u.Tags)
+		}
 		err = executePurge(env, c, conn, call, b)
 	} else {
 		err = executeDelete(env, c, conn, call, b)
@@ -106,19 +109,20 @@ func (d tagDeletion) addRecords(items []batchItem) ([]batchItem, error) {
 	return onePerThread(items), err
 }
 
-// review adds the data to left that a purge cannot attribute to a person.
-func (d tagDeletion) review(left *leftovers) error {
+// review adds the data to b.left that a purge cannot attribute to a person.
+func (d tagDeletion) review(b *batch) error {
+	left := &b.left
 	found, err := d.findRecords()
 	if err != nil {
-		return fmt.Errorf("check for remaining agents: %w", err)
+		return err
 	}
 	store, err := thread.StoreAgents(d.c.Context, d.conn)
 	if err != nil {
-		return fmt.Errorf("check for remaining agents: %w", err)
+		return err
 	}
 	unattributed, isComplete, err := d.search.Unattributed(d.c.Context, d.c.String(cmdutil.FlagPrefix), found, activity.ConversationOf)
 	if err != nil {
-		return fmt.Errorf("check for remaining agents: %w", err)
+		return err
 	}
 	if !isComplete {
 		left.Unchecked = append(left.Unchecked, thread.UncheckedTrash)
@@ -127,10 +131,20 @@ func (d tagDeletion) review(left *leftovers) error {
 	slices.SortStableFunc(left.Unattributed, func(a, b string) int { return d.countValues(b) - d.countValues(a) })
 	if thread.IsBelow(layout.Threads, d.c.String(cmdutil.FlagPrefix)) {
 		if left.Orphans, err = thread.Orphans(d.c.Context, d.conn); err != nil {
-			return fmt.Errorf("check for remaining agents: %w", err)
+			return err
 		}
 	}
 	return nil
+}
+
+// reviewLostTags adds the agents to b.left that the tags no longer select because of a rollback.
+func (d tagDeletion) reviewLostTags(b *batch) error {
+	names, err := d.search.LostTags(d.c.Context, d.c.String(cmdutil.FlagPrefix))
+	if d.c.Bool(cmdutil.FlagDryRun) {
+		names = slices.DeleteFunc(names, b.purges(d.c))
+	}
+	b.left.LostTag = names
+	return err
 }
 
 // countValues counts the tags whose value occurs in a name, as a person's id does in a store's namespace.

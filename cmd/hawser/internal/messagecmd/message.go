@@ -42,6 +42,7 @@ Examples:
    hawser message send researcher-7 -f task.json --label kind=task`,
 		Flags: append(messageFlags(),
 			&cli.BoolFlag{Name: flagCreate, Usage: "create the agent, with an empty state, if it does not exist"},
+			cmdutil.TagFlag("with --create: give the new agent `TAG`; an existing agent keeps its tags"),
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the send that printed this request `ID`, with the same message"}),
 		Action: func(c *cli.Context) error { return runMessageSend(env, c) },
 	}
@@ -108,6 +109,9 @@ func runMessageAsk(env *cmdutil.Env, c *cli.Context) error {
 }
 
 func runMessageSend(env *cmdutil.Env, c *cli.Context) error {
+	if c.IsSet(cmdutil.FlagTag) && !c.Bool(flagCreate) {
+		return cmdutil.UsageErrorf("--%s needs --%s", cmdutil.FlagTag, flagCreate)
+	}
 	var repeated []client.MessageOption
 	if c.IsSet(cmdutil.FlagRequestID) {
 		id, err := hawser.ParseMessageID(c.String(cmdutil.FlagRequestID))
@@ -122,7 +126,7 @@ func runMessageSend(env *cmdutil.Env, c *cli.Context) error {
 	}
 	options = append(options, repeated...)
 	if c.Bool(flagCreate) {
-		options = append(options, client.CreateRecipient())
+		options = append(options, client.CreateRecipient(c.StringSlice(cmdutil.FlagTag)...))
 	}
 	return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
 		sender := conn.Sender()

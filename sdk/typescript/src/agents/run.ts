@@ -5,6 +5,7 @@
 
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
+import { type CreateOptions, checkedCreation } from "../base/tags.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
 import { finished, isFinished, type Version } from "../base/version.js";
 import type { IfChanged, Recorded } from "../codec/recorded.js";
@@ -432,10 +433,10 @@ export class Turn<S> {
 
   /**
    * Sends a message to another agent, atomically with the save after this step. If the other agent
-   * has not started yet, the save waits for it, or creates it with the option `create`.
+   * has not started yet, the save waits for it, or creates it with the options `create` and `tags`.
    */
-  send(agent: string, payload: unknown, options: { create?: boolean } = {}): void {
-    this.#sent.push([agent, encode(payload).data, undefined, options.create]);
+  send(agent: string, payload: unknown, options: CreateOptions = {}): void {
+    this.#sent.push([agent, encode(payload).data, undefined, checkedCreation(options)]);
   }
 
   /**

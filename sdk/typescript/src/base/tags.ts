@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The tags of saves and queries. The nodes check their limits.
+// The tags of saves, messages and queries. The nodes check their limits.
 
 import { invalid } from "./errors.js";
 
@@ -30,6 +30,22 @@ export function checkedTags({ tags, order }: TagOptions): TagOptions {
   if (size > maxBytes)
     throw invalid(`the tags have ${size} bytes; the limit is 16 tags per agent and 4 per query, of 117 bytes each`);
   return { tags: distinct, order };
+}
+
+/** The options with which a message creates its recipient. */
+export interface CreateOptions {
+  /** Creates the recipient if it does not exist. Its first step then gets the `start` state. */
+  create?: boolean | undefined;
+  /** With `create`, the tags of the new agent. An existing agent keeps its tags. */
+  tags?: readonly string[] | undefined;
+}
+
+/** Returns the options without duplicate tags and without an empty list, or throws if they are invalid. */
+export function checkedCreation({ create, tags }: CreateOptions): CreateOptions {
+  const distinct = checkedTags({ tags }).tags;
+  if (!distinct?.length) return create ? { create } : {};
+  if (!create) throw invalid("a message can tag only an agent that it creates; pass create: true");
+  return { create, tags: distinct };
 }
 
 /** Returns checked tags as the headers of a save. */

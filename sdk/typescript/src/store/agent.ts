@@ -3,7 +3,7 @@
 
 import { random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
-import { checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
+import { type CreateOptions, checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
 import { type AgentInfo, type Diff, labelFilter, labelHeader, labelsIn, lastSave, type Version } from "../base/version.js";
 import { type Wake, wakeLabels, wakeOf } from "../base/wake.js";
 import { deltaType } from "../codec/delta.js";
@@ -493,11 +493,11 @@ export class Agent {
 
   /**
    * Sends a message to the agent, and returns the message's number. The message stays in the inbox
-   * until a save consumes it. `create` creates the agent if it does not exist; its first step then
-   * gets the `start` state.
+   * until a save consumes it. `create` creates the agent, with `tags`, if it does not exist; its first
+   * step then gets the `start` state.
    */
-  async send(payload: unknown, options: { labels?: Record<string, string>; create?: boolean } = {}): Promise<number> {
-    return this.db.sender.send(this.name, payload, options.labels, options.create);
+  async send(payload: unknown, options: CreateOptions & { labels?: Record<string, string> } = {}): Promise<number> {
+    return this.db.sender.send(this.name, payload, options.labels, options);
   }
 
   /** @internal Makes `receive` start again at the oldest message after the number `after`. */

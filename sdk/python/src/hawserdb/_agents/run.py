@@ -10,7 +10,7 @@ import dataclasses
 import functools
 import inspect
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import Any, Generic, TypeVar, cast, overload
 
 from .._base.errors import (
@@ -29,6 +29,7 @@ from .._base.errors import Done as Done
 from .._base.jitter import with_jitter
 from .._base.monotonic import now
 from .._base.scrub import scrub
+from .._base.tags import recipient_tags
 from .._base.transient import is_transient as is_transient
 from .._base.transient import retry_after
 from .._base.version import FINISHED, AgentInfo, Version, is_finished
@@ -131,7 +132,7 @@ class Turn(Generic[S]):
         """The agent under the claim of this process."""
         self._save = save
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
-        self._created: set[str] = set()
+        self._created: dict[str, tuple[str, ...]] = {}
         self._questions = Questions(own, self._step, self._step.ensure_version)
         self._stream = TurnStream(own)
         own._taken = 0  # redeliver the messages that no save has consumed
@@ -301,7 +302,9 @@ class Turn(Generic[S]):
             self._state.end_opening()
         return message
 
-    def send(self, agent: str, payload: Any, *, create: bool = False) -> None:
+    def send(
+        self, agent: str, payload: Any, *, create: bool = False, tags: Iterable[str] = ()
+    ) -> None:
         """Send a message to another agent, atomically with the save after this step.
 
         Args:
@@ -310,10 +313,12 @@ class Turn(Generic[S]):
             payload: The content of the message.
             create: Create the recipient if it does not exist. Its first step then gets the
                 ``start`` state.
+            tags: With ``create``, the tags of the new agent. An existing agent keeps its tags.
         """
+        new_tags = recipient_tags(create, tags)
         self._sent.append((agent, _state.encode_payload(payload), {}))
         if create:
-            self._created.add(agent)
+            self._created[agent] = tuple(dict.fromkeys(self._created.get(agent, ()) + new_tags))
 
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
         """Send a question to another agent, and wait for the answer.
@@ -384,12 +389,12 @@ class Turn(Generic[S]):
     def _messages(self) -> Messages:
         """Return the messages that the next save consumes and sends."""
         return Messages(
-            self._questions.settle(self._step.consumed), list(self._sent), frozenset(self._created)
+            self._questions.settle(self._step.consumed), list(self._sent), dict(self._created)
         )
 
     def _forget(self) -> None:
         """Clear the messages and questions after a save."""
-        self._sent, self._created = [], set()
+        self._sent, self._created = [], {}
         self._questions.close()
         self._stream.saved()
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The tags of saves and queries. The nodes check their limits."""
+"""The tags of saves, messages and queries. The nodes check their limits."""
 
 from __future__ import annotations
 
@@ -37,6 +37,14 @@ def checked_tags(tags: Iterable[str]) -> tuple[str, ...]:
             f"the tags have {size} bytes; "
             "the limit is 16 tags per agent and 4 per query, of 117 bytes each"
         )
+    return found
+
+
+def recipient_tags(create: bool, tags: Iterable[str]) -> tuple[str, ...]:
+    """Return the distinct tags of the agent that a message creates."""
+    found = checked_tags(tags)
+    if found and not create:
+        raise Invalid("a message can tag only an agent that it creates; pass create=True")
     return found
 
 
