@@ -134,6 +134,7 @@ type readOptions struct {
 	minRevision hawser.Revision
 	version     uint64 // 0 for the head
 	limit       int    // 0 means no limit
+	wholeBytes  int    // the total size of the long values that a diff returns whole
 	rest        *string
 	onProgress  func(to string) bool
 	noMessages  bool

@@ -299,7 +299,7 @@ func TestAgent_Diff(t *testing.T) {
 		if err != nil || !d.JSON || d.From.Number != aged.Version(1) || d.To.Number != aged.Version(2) || len(d.Changes) != 2 || reader.Head() != 0 {
 			t.Fatalf("%+v, head %d: %v", d, reader.Head(), err)
 		}
-		if got := fmt.Sprint(d.Changes); got != `[{changed /plan/step 1 2} {added /log/1  "b"}]` {
+		if got := fmt.Sprint(d.Changes); got != `[{changed /plan/step 1 2  false} {added /log/1  "b"  false}]` {
 			t.Errorf("changes %s", got)
 		}
 		d, err = reader.Diff(ctx, aged.Version(3), 0, client.Stale())

@@ -63,6 +63,7 @@ var samples = map[string]sample{
 	"POST /v1/pin/{name}":           {body: `{"version": 1, "pinned": true}`},
 	"POST /v1/remove/{name}":        {body: `{"versions": [1]}`},
 	"GET /v1/diff/{name}":           {query: "from=1&to=2"},
+	"POST /v1/diff/{name}":          {query: "from=1&to=1&split=2", body: "{}[]"},
 	"PUT /v1/retention":             {body: `{"keep_last": 5}`},
 	"POST /v1/clock/advance":        {body: `{"by_ms": 1}`},
 	"PUT /v1/limits":                {body: `{"agents": 100}`},

@@ -152,16 +152,3 @@ type removeVersionsRequest struct {
 func (s *Server) removeVersions(ctx context.Context, in *removeVersionsRequest) (*nothing, error) {
 	return &nothing{}, in.agent().RemoveVersions(ctx, in.Remove.Versions...)
 }
-
-type diffRequest struct {
-	named
-	reading
-	carrying
-	From uint64 `query:"from" required:"true" doc:"a version number, or 0 for the newest"`
-	To   uint64 `query:"to" required:"true" doc:"a version number, or 0 for the newest"`
-}
-
-func (s *Server) diff(ctx context.Context, in *diffRequest) (*jsonview.Difference, error) {
-	d, err := in.agent().Diff(ctx, in.From, in.To, in.Consistency.options()...)
-	return new(jsonview.OfDifference(d)), err
-}

@@ -34,6 +34,12 @@ func TestHistory(t *testing.T) {
 		if got := fmt.Sprint(d); got != "{json [{changed /step 1 2}]}" {
 			t.Errorf("the difference is %s", got)
 		}
+		long := `"` + strings.Repeat("word ", 40) + `"`
+		a.call("POST", "/v1/diff/x?from=<v1>&to=0&split=5&full=true", `[1,2][2,`+long+`]`).want(t, 200, "").decode(t, &d)
+		if len(d.Changes) != 2 || d.Changes[0].Change != "removed" || d.Changes[1].New != long {
+			t.Errorf("the difference of decoded states is %v, want a removal and the whole new string", d)
+		}
+		a.call("POST", "/v1/diff/x?from=<v1>&to=0&split=5", "{}{}").want(t, 400, "invalid")
 		a.call("GET", "/v1/diff/x?from=<v1>", "").want(t, 400, "invalid")
 		const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
 		for range 2 {

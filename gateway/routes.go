@@ -78,6 +78,7 @@ var routes = []route{
 	on("POST", "/v1/remove/{name...}", "RemoveVersions", http.StatusNoContent, "Permanently remove the given versions, all or none", (*Server).removeVersions,
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeOutcomeUnknown),
 	on("GET", "/v1/diff/{name...}", "Restore", http.StatusOK, "Compare two versions", (*Server).diff, gone...),
+	on("POST", "/v1/diff/{name...}", "Show", http.StatusOK, "Compare two versions that the caller has decoded to JSON", (*Server).diffDecoded, hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeTooLarge),
 	on("GET", "/v1/events", "Watch", http.StatusOK, "Stream events as server-sent events", (*Server).events, hawser.CodeCompacted, hawser.CodeWrongGeneration),
 	on("GET", "/v1/retention", "Retention", http.StatusOK, "Show the retention policy", (*Server).retention),
 	on("PUT", "/v1/retention", "SetRetention", http.StatusOK, "Set a retention policy", (*Server).setRetention, hawser.CodeRefused, hawser.CodeOutcomeUnknown),

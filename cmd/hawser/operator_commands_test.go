@@ -76,3 +76,25 @@ func TestStateDiff_OneLongPath(t *testing.T) {
 		}
 	})
 }
+
+// Claim: a diff shows the changed words of a long text, and --full shows the text whole.
+func TestStateDiff_LongText(t *testing.T) {
+	testutil.Medium(t)
+	withScene(t, func(s *scene) {
+		text := "Dear Ann. " + strings.Repeat("We have checked your order. ", 10) + "The refund is "
+		args := []string{"state", "diff", subjectName}
+		for _, amount := range []string{"100", "900"} {
+			state := fmt.Sprintf("[%q]", text+amount+" EUR.")
+			args = append(args, fmt.Sprint(sure(s.agent().Save(s.t.Context(), []byte(state), client.Overwrite())).Number))
+		}
+		got := s.hawser(args...)
+		for _, want := range []string{"The refund is 100 EUR.", "The refund is 900 EUR.", "--full"} {
+			if !strings.Contains(got.Stdout+got.Stderr, want) {
+				s.t.Errorf("the diff is %q, want %q in it", got.Stdout+got.Stderr, want)
+			}
+		}
+		if got := s.hawser(append(args, "--full")...).Stdout; !strings.Contains(got, text+"900 EUR.") {
+			s.t.Errorf("the full diff is %q, want the whole text", got)
+		}
+	})
+}

@@ -4,8 +4,7 @@
 package diff
 
 import (
-	"bytes"
-	"encoding/json"
+	"context"
 )
 
 // Kind is the type of change at a path.
@@ -26,8 +25,21 @@ type Change struct {
 	// Path is a JSON Pointer (RFC 6901), or empty for the whole document. Array indexes refer to
 	// the second document, except that a removed element's index refers to the first.
 	Path string
-	// Old and New are the values as truncated, compact JSON. Each is empty if there is no value.
+	// OldPath is the path of the old value in the first document, if it differs from Path.
+	OldPath string
+	// Old and New are the values as compact JSON. Each is empty if there is no value.
 	Old, New string
+	// Shortened is true if Old or New is only a part of its value. Such a part includes the first
+	// difference between the values.
+	Shortened bool
+	// Edits holds the changed passages of a string that is longer than [Limits.Value].
+	Edits []Edit
+}
+
+// Edit is a changed passage of a string, for display. New replaced Old, between the unchanged texts
+// Before and After. The texts are escaped as in JSON, and "..." marks each omission.
+type Edit struct {
+	Before, Old, New, After string
 }
 
 // Range is one difference between two states that were compared as bytes: the span New replaced the
@@ -56,8 +68,10 @@ type Result struct {
 type Limits struct {
 	// Changes is the maximum number of changes or ranges, by default 1,000.
 	Changes int
-	// Value is the maximum number of bytes shown of a value, by default 80.
+	// Value is the maximum number of characters shown of a value, by default 80.
 	Value int
+	// Whole is the total number of bytes of longer values that are shown whole, by default none.
+	Whole int
 	// Depth is the maximum nesting depth of a path, by default 64.
 	Depth int
 }
@@ -81,13 +95,16 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Compare returns the differences between the states from and to. It retains neither.
-func Compare(from, to []byte, limits Limits) Result {
+// Compare returns the differences between the states from and to. It retains neither. The only
+// error is that of ctx.
+func Compare(ctx context.Context, from, to []byte, limits Limits) (Result, error) {
 	limits = limits.withDefaults()
-	if json.Valid(from) && (bytes.Equal(from, to) || json.Valid(to)) {
-		if r, ok := compareJSON(from, to, limits); ok {
-			return r
-		}
+	r, ok := compareJSON(newMeter(ctx, len(from)+len(to)), from, to, limits)
+	if err := ctx.Err(); err != nil {
+		return Result{}, err
 	}
-	return compareBytes(from, to, limits)
+	if !ok {
+		return compareBytes(from, to, limits), nil
+	}
+	return r, nil
 }

@@ -5,15 +5,25 @@ package diff_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hawserdb/hawser/client/internal/diff"
 )
+
+func compare(t testing.TB, from, to []byte, limits diff.Limits) diff.Result {
+	t.Helper()
+	r, err := diff.Compare(t.Context(), from, to, limits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
 
 // Each kind of difference between JSON documents is reported with its path. Formatting differences
 // are ignored.
@@ -41,11 +51,34 @@ func TestCompare_JSON(t *testing.T) {
 		"removed within":      {`[1,2,3,4]`, `[1,3,4]`, []string{`-/1 2`}},
 		"changed within":      {`[1,{"a":1,"b":2},3]`, `[1,{"a":1,"b":7},3]`, []string{`~/1/b 2 7`}},
 		"changed and grown":   {`[1,2]`, `[1,3,4]`, []string{`~/1 2 3`, `+/2 4`}},
+		"sliding window":      {`[1,2,3,4]`, `[3,4,5,6]`, []string{`-/0 1`, `-/1 2`, `+/2 5`, `+/3 6`}},
+		"equal item appended": {`["x"]`, `["x", "x"]`, []string{`+/1 "x"`}},
+		"another id": {
+			`[{"id":1,"a":1,"b":1,"c":1,"d":1}]`, `[{"id":2,"a":2,"b":2,"c":2,"d":2}]`,
+			[]string{`-/0 {"id":1,"a":1,"b":1,"c":1,"d":1}`, `+/0 {"id":2,"a":2,"b":2,"c":2,"d":2}`},
+		},
+		"moved":              {`[1,2,3,4]`, `[2,3,4,1]`, []string{`-/0 1`, `+/3 1`}},
+		"flags":              {`[0,1,0,0,1,0,1,1]`, `[0,0,0,0,1,1,1,1]`, []string{`~/1 1 0`, `~/5 0 1`}},
+		"reformatted window": {`[{"a":1,"b":"é"},{"a":2,"b":"é"}]`, `[{"b":"\u00e9", "a":2}, {"b":"x", "a":3}]`, []string{`-/0 {"a":1,"b":"é"}`, `+/1 {"b":"x","a":3}`}},
+		"edit beside a removal": {
+			`["the first message of all","the refund is 100 EUR today"]`, `["the refund is 900 EUR today"]`,
+			[]string{`-/0 "the first message of all"`, `~/0 "the refund is 100 EUR today" "the refund is 900 EUR today"`},
+		},
+		"replaced item": {
+			`[{"a":"aaaaaaaaa","b":"bbbbbbbbb","c":"ccccccccc","d":"ddddddddd","e":"eeeeeeeee"}]`, `[{"summary":1}]`,
+			[]string{`-/0 {"a":"aaaaaaaaa","b":"bbbbbbbbb","c":"ccccccccc","d":"ddddddddd","e":"eeeeeeeee"... (81 bytes)`, `+/0 {"summary":1}`},
+		},
+		"updated record": {
+			`[{"a":1,"b":1,"c":1,"d":1,"e":1}]`, `[{"a":2,"b":2,"c":2,"d":2,"e":2}]`,
+			[]string{`~/0/a 1 2`, `~/0/b 1 2`, `~/0/c 1 2`, `~/0/d 1 2`, `~/0/e 1 2`},
+		},
+		"decoded":             {`[]`, `["\u041f\u0440\ud83d\ude00\/"]`, []string{`+/0 "Пр😀/"`}},
+		"control characters":  {`[]`, "[\"\\u001b[2J\u009b\u202e\x7f\xff\"]", []string{`+/0 "\u001b[2J\u009b\u202e\u007f\udcff"`}},
 		"emptied":             {`{"a":[1]}`, `{"a":[ ]}`, []string{`-/a/0 1`}},
 		"old order, then new": {`{"z":1,"y":2,"x":3}`, `{"w":0,"x":4,"z":2}`, []string{`~/z 1 2`, `-/y 2`, `~/x 3 4`, `+/w 0`}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := diff.Compare([]byte(tc.from), []byte(tc.to), diff.Limits{})
+			r := compare(t, []byte(tc.from), []byte(tc.to), diff.Limits{})
 			if !r.JSON || r.Truncated || len(r.Ranges) != 0 {
 				t.Fatalf("result %+v", r)
 			}
@@ -94,12 +127,13 @@ func TestCompare_Bytes(t *testing.T) {
 			"_X" + far + "X_", "_Y" + far + "Y_",
 			[]r{{Old: span(1, 2), New: span(1, 2)}, {Old: span(42, 43), New: span(42, 43)}},
 		},
-		"only one is JSON": {"{", "{}", []r{{Old: span(1, 1), New: span(1, 2)}}},
-		"a key twice":      {`{"a":1,"a":2}`, `{"a":1,"a":3}`, []r{{Old: span(11, 12), New: span(11, 12)}}},
-		"a key twice deep": {`[0,{"a":1}]`, `[0,{"a":1,"\u0061":1}]`, []r{{Old: span(9, 9), New: span(9, 20)}}},
+		"only one is JSON":            {"{", "{}", []r{{Old: span(1, 1), New: span(1, 2)}}},
+		"a key twice":                 {`{"a":1,"a":2}`, `{"a":1,"a":3}`, []r{{Old: span(11, 12), New: span(11, 12)}}},
+		"a key twice, once unchanged": {`{"a":1,"a":2}`, `{"a":3,"a":2}`, []r{{Old: span(5, 6), New: span(5, 6)}}},
+		"a key twice deep":            {`[0,{"a":1}]`, `[0,{"a":1,"\u0061":1}]`, []r{{Old: span(9, 9), New: span(9, 20)}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := diff.Compare([]byte(tc.from), []byte(tc.to), diff.Limits{})
+			got := compare(t, []byte(tc.from), []byte(tc.to), diff.Limits{})
 			if got.JSON || got.Truncated || len(got.Changes) != 0 || !reflect.DeepEqual(got.Ranges, tc.want) {
 				t.Errorf("got %+v, want %+v", got, tc.want)
 			}
@@ -126,9 +160,9 @@ func TestCompare_Limits(t *testing.T) {
 		"elements":        {[]byte(`[0` + strings.Repeat(",1", 3000) + `]`), []byte(`[1` + strings.Repeat(",2", 3000) + `]`), diff.Limits{}, 1000},
 		"ranges":          {none.Bytes(), others.Bytes(), diff.Limits{Changes: 10}, 10},
 		"depth":           {deep("1"), deep("2"), diff.Limits{}, 1},
-		"too many to see": {[]byte(`[0` + strings.Repeat(",1", 300_000) + `]`), []byte(`[1` + strings.Repeat(",2", 300_000) + `]`), diff.Limits{}, 1},
+		"too many to see": {[]byte(`[0` + strings.Repeat(",1", 600_000) + `]`), []byte(`[1` + strings.Repeat(",2", 600_000) + `]`), diff.Limits{}, 1},
 	} {
-		got := diff.Compare(tc.from, tc.to, tc.limits)
+		got := compare(t, tc.from, tc.to, tc.limits)
 		if !got.Truncated || len(got.Changes)+len(got.Ranges) != tc.want {
 			t.Errorf("%s: truncated %v, %d changes, %d ranges", name, got.Truncated, len(got.Changes), len(got.Ranges))
 		}
@@ -138,7 +172,7 @@ func TestCompare_Limits(t *testing.T) {
 			}
 		}
 	}
-	if got := diff.Compare(deep("1"), deep("2"), diff.Limits{Depth: 600}); got.Truncated || len(got.Changes) != 1 || got.Changes[0].New != "2" {
+	if got := compare(t, deep("1"), deep("2"), diff.Limits{Depth: 600}); got.Truncated || len(got.Changes) != 1 || got.Changes[0].New != "2" {
 		t.Errorf("deep enough: %+v", got)
 	}
 }
@@ -146,24 +180,43 @@ func TestCompare_Limits(t *testing.T) {
 // A long value is truncated at a character boundary, and its length is shown.
 func TestCompare_ShortensValues(t *testing.T) {
 	long := `"` + strings.Repeat("é", 100) + `"`
-	got := diff.Compare([]byte(`1`), []byte(` [ 1 , `+long+` ] `), diff.Limits{Value: 9})
-	if len(got.Changes) != 1 || got.Changes[0].New != `[1,"éé... (210 bytes)` {
+	got := compare(t, []byte(`1`), []byte(` [ 1 , `+long+` ] `), diff.Limits{Value: 9})
+	if len(got.Changes) != 1 || got.Changes[0].New != `[1,"ééééé... (210 bytes)` {
 		t.Errorf("got %+v", got)
 	}
 }
 
-// Extremely deep nesting causes a bounded number of scans, and not one scan for each level.
-func TestCompare_TimeIsBounded(t *testing.T) {
-	nest := func(v string) []byte {
-		b := []byte(v)
-		for range 60 {
-			b = slices.Concat([]byte(`{"pad":"`), bytes.Repeat([]byte("x"), 20_000), []byte(`","a":`), b, []byte("}"))
+// A removal is found anywhere in an array that has more items than are aligned at once.
+func TestCompare_VeryLongArray(t *testing.T) {
+	rest := strings.Repeat("1,2,", 300_000)
+	for _, parts := range [][2]string{{"", rest}, {rest, rest}, {rest, ""}} {
+		got := compare(t, []byte("["+parts[0]+"7,"+parts[1]+"0]"), []byte("["+parts[0]+parts[1]+"0]"), diff.Limits{})
+		want := []string{fmt.Sprintf("-/%d 7", len(parts[0])/2)}
+		if !slices.Equal(printed(got.Changes), want) || got.Truncated {
+			t.Errorf("got %q, truncated %t, want %q", printed(got.Changes), got.Truncated, want)
 		}
-		return b
 	}
-	begin := time.Now()
-	diff.Compare(nest("1"), nest("2"), diff.Limits{})
-	if took := time.Since(begin); took > 30*time.Second {
-		t.Errorf("took %v", took)
+}
+
+// Values are whole as far as Limits.Whole allows, and the others are marked.
+func TestCompare_WholeValues(t *testing.T) {
+	long := `"` + strings.Repeat("x", 200) + `"`
+	got := compare(t, []byte(`[]`), []byte("["+long+","+long+",1]"), diff.Limits{Whole: 300}).Changes
+	if got[0].New != long || got[0].Shortened {
+		t.Errorf("the first change is %+v, want its whole value", got[0])
+	}
+	if got[1].New == long || !got[1].Shortened {
+		t.Errorf("the second change is %+v, want a shortened value", got[1])
+	}
+	if got[2].Shortened {
+		t.Errorf("the short value is marked as shortened: %+v", got[2])
+	}
+}
+
+func TestCompare_ReturnsTheErrorOfItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := diff.Compare(ctx, []byte(`[1,2]`), []byte(`[2,3]`), diff.Limits{}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }

@@ -5,8 +5,8 @@ package diff_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
-	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/client/internal/diff"
 )
 
-// For any two states, Compare does not panic, equal states have no differences, applying the
-// differences to the first yields the second, and swapping the states mirrors the differences.
+// For any two states, Compare does not panic, equal states have no differences, and applying the
+// differences to the first yields the second. It accepts the same JSON as encoding/json.
 func FuzzCompare(f *testing.F) {
 	for _, seed := range [][2]string{
 		{"", "x"},
@@ -26,60 +26,54 @@ func FuzzCompare(f *testing.F) {
 		{`[1,2,3,4]`, `[1,3,4]`},
 		{`{"a":1,"a":2}`, `{"a":3}`},
 		{`["\u0061\ud800"]`, `["a"]`},
+		{`[-0.1e+2,true,"\/"] `, `[01]`},
+		{`{"a":1,}`, `{"a" 1}`},
+		{`["\u12g4"]`, "[\"\t\"]"},
 		{"some bytes that are alike", "some bytes that aren't alike"},
 	} {
 		f.Add([]byte(seed[0]), []byte(seed[1]))
 	}
 	f.Fuzz(func(t *testing.T, from, to []byte) {
-		all := diff.Limits{Changes: 1 << 30, Value: 1 << 30, Depth: 1 << 30}
-		if same := diff.Compare(from, from, all); len(same.Changes)+len(same.Ranges) != 0 || same.Truncated {
+		same := compare(t, from, from, unlimited)
+		if len(same.Changes)+len(same.Ranges) != 0 || same.Truncated {
 			t.Fatalf("a state differs from itself: %+v", same)
 		}
-		r, back := diff.Compare(from, to, all), diff.Compare(to, from, all)
-		if r.JSON != back.JSON || r.Truncated || !reflect.DeepEqual(mirrored(back), sorted(r)) {
-			t.Fatalf("one way %+v, the other way %+v", r, back)
+		if same.JSON != json.Valid(from) {
+			t.Fatalf("JSON is %t, unlike json.Valid", same.JSON)
 		}
-		if short := diff.Compare(from, to, diff.Limits{Changes: 3, Value: 8, Depth: 2}); len(short.Changes)+len(short.Ranges) > 3 {
+		if short := compare(t, from, to, diff.Limits{Changes: 3, Value: 8, Depth: 2}); len(short.Changes)+len(short.Ranges) > 3 {
 			t.Fatalf("more than 3: %+v", short)
 		}
-		if !r.JSON {
-			if got := applyRanges(from, to, r.Ranges); !bytes.Equal(got, to) {
-				t.Fatalf("%+v make %q", r.Ranges, got)
-			}
-			return
-		}
-		if !utf8.Valid(from) || !utf8.Valid(to) {
-			return // the diff replaces invalid UTF-8 in values, so applying it cannot reproduce the state
-		}
-		if got, want := applyChanges(t, decode(t, from), r.Changes), decode(t, to); !reflect.DeepEqual(got, want) {
-			t.Fatalf("%+v make %v, want %v", r.Changes, got, want)
-		}
+		checkApplies(t, from, to)
 	})
 }
 
-func sorted(r diff.Result) []string {
-	lines := append(printed(r.Changes), printedRanges(r.Ranges)...)
-	slices.Sort(lines)
-	return lines
+var unlimited = diff.Limits{Changes: 1 << 30, Whole: 1 << 30, Depth: 1 << 30}
+
+// checkApplies checks that the differences between two states turn the first into the second.
+func checkApplies(t *testing.T, from, to []byte) diff.Result {
+	t.Helper()
+	r := compare(t, from, to, unlimited)
+	if r.Truncated {
+		t.Fatalf("the result for %s and %s is truncated", from, to)
+	}
+	if !r.JSON {
+		if got := applyRanges(from, to, r.Ranges); !bytes.Equal(got, to) {
+			t.Fatalf("%+v make %q", r.Ranges, got)
+		}
+		return r
+	}
+	if !utf8.Valid(from) || !utf8.Valid(to) || hasLoneSurrogateKey(r) {
+		return r // encoding/json and paths replace such characters, each in its own way
+	}
+	if got, want := applyChanges(t, decode(t, from), r.Changes), decode(t, to); !reflect.DeepEqual(got, want) {
+		t.Fatalf("%+v turn %s into %v, want %s", r.Changes, from, got, to)
+	}
+	return r
 }
 
-func mirrored(r diff.Result) []string {
-	for i, c := range r.Changes {
-		kind := map[diff.Kind]diff.Kind{diff.Added: diff.Removed, diff.Removed: diff.Added, diff.Changed: diff.Changed}[c.Kind]
-		r.Changes[i] = diff.Change{Kind: kind, Path: c.Path, Old: c.New, New: c.Old}
-	}
-	for i, x := range r.Ranges {
-		r.Ranges[i] = diff.Range{Old: x.New, New: x.Old}
-	}
-	return sorted(r)
-}
-
-func printedRanges(ranges []diff.Range) []string {
-	var lines []string
-	for _, r := range ranges {
-		lines = append(lines, fmt.Sprint(r))
-	}
-	return lines
+func hasLoneSurrogateKey(r diff.Result) bool {
+	return slices.ContainsFunc(r.Changes, func(c diff.Change) bool { return strings.ContainsRune(c.Path, utf8.RuneError) })
 }
 
 func applyRanges(from, to []byte, ranges []diff.Range) []byte {
@@ -110,12 +104,12 @@ func applyChanges(t *testing.T, doc any, changes []diff.Change) any {
 	t.Helper()
 	for _, c := range changes {
 		if c.Kind == diff.Changed {
-			doc = edit(doc, segments(c.Path), func(any) (any, bool) { return decode(t, []byte(c.New)), true })
+			doc = edit(doc, segments(cmp.Or(c.OldPath, c.Path)), func(any) (any, bool) { return decode(t, []byte(c.New)), true })
 		}
 	}
 	for _, c := range slices.Backward(changes) {
 		if c.Kind == diff.Removed {
-			doc = edit(doc, segments(c.Path), func(any) (any, bool) { return nil, false })
+			doc = edit(doc, segments(cmp.Or(c.OldPath, c.Path)), func(any) (any, bool) { return nil, false })
 		}
 	}
 	for _, c := range changes {

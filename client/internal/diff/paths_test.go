@@ -36,7 +36,7 @@ func TestCompare_PathsAreBounded(t *testing.T) {
 		"a list below a key of 300 KB": {listBelow(300_000), true},
 		"a key beyond the budget":      {listBelow(17 << 20), true},
 	} {
-		got := diff.Compare([]byte(test.state("1")), []byte(test.state("2")), diff.Limits{})
+		got := compare(t, []byte(test.state("1")), []byte(test.state("2")), diff.Limits{})
 		size := 0
 		for _, c := range got.Changes {
 			size += len(c.Path)

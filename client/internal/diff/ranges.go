@@ -3,6 +3,8 @@
 
 package diff
 
+import "bytes"
+
 // maxGap is the maximum number of equal bytes between two differences that are reported as one
 // range.
 const maxGap = 32
@@ -45,22 +47,29 @@ func differing(a, b []byte) int {
 
 func spanAt(begin, n int) Span { return Span{Start: int64(begin), End: int64(begin + n)} }
 
+// blockSize is the number of bytes that commonPrefix and commonSuffix compare at once.
+const blockSize = 256
+
 func commonPrefix(a, b []byte) int {
-	n := min(len(a), len(b))
-	for i := range n {
-		if a[i] != b[i] {
-			return i
-		}
+	i, n := 0, min(len(a), len(b))
+	for i+blockSize <= n && bytes.Equal(a[i:i+blockSize], b[i:i+blockSize]) {
+		i += blockSize
 	}
-	return n
+	for i < n && a[i] == b[i] {
+		i++
+	}
+	return i
 }
 
 func commonSuffix(a, b []byte) int {
 	n := min(len(a), len(b))
-	for i := range n {
-		if a[len(a)-1-i] != b[len(b)-1-i] {
-			return i
-		}
+	a, b = a[len(a)-n:], b[len(b)-n:]
+	i := n
+	for i >= blockSize && bytes.Equal(a[i-blockSize:i], b[i-blockSize:i]) {
+		i -= blockSize
 	}
-	return n
+	for i > 0 && a[i-1] == b[i-1] {
+		i--
+	}
+	return n - i
 }

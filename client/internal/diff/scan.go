@@ -3,153 +3,232 @@
 
 package diff
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"slices"
+)
 
-// The functions of this file read JSON that is known to be valid.
+const (
+	// invalid is the offset that the functions of this file return for a syntax error.
+	invalid = -1
+	// maxNesting is the nesting depth up to which encoding/json accepts a document.
+	maxNesting = 10_000
+	// minIndexed is the size of the smallest container that an index records.
+	minIndexed = 4 << 10
+	// maxIndexed limits the size of an index, in tokens. A container counts as containerCost tokens
+	// in addition to its own.
+	maxIndexed, containerCost = 1 << 21, 16
+)
 
-// value returns the value that begins at or after i, without the space around
-// it.
-func value(b []byte, i int) []byte {
-	i = skipSpace(b, i)
-	return b[i:skipValue(b, i)]
+// token locates a key or a value in its container.
+type token struct{ start, end int32 }
+
+func (t token) in(container []byte) []byte { return container[t.start:t.end] }
+
+// index records the tokens of large containers while it validates a document. A comparison
+// therefore scans most bytes once, however deeply they are nested.
+type index struct {
+	// tokens holds the items of each array, and the keys and values of each object, by the address of
+	// the container's first byte.
+	tokens map[*byte][]token
+	// open holds the tokens of the containers that are being scanned.
+	open []token
+	size int
 }
 
-func skipSpace(b []byte, i int) int {
-	for i < len(b) && (b[i] == ' ' || b[i] == '\t' || b[i] == '\n' || b[i] == '\r') {
-		i++
+// parse returns the value of a JSON document, without the space around it. It reports false if the
+// document is not valid.
+func (x *index) parse(document []byte) ([]byte, bool) {
+	if len(document) > math.MaxInt32 {
+		return nil, false
 	}
-	return i
+	x.size = 0 // each document has its own limit
+	start := skipSpace(document, 0)
+	end := x.skip(document, start, 0)
+	if end == invalid || skipSpace(document, end) != len(document) {
+		return nil, false
+	}
+	return document[start:end], true
 }
 
-// skipValue returns where the value that begins at i ends.
-func skipValue(b []byte, i int) int {
+// skipValue returns the end of the value that begins at i.
+func skipValue(b []byte, i int) int { return (*index)(nil).skip(b, i, 0) }
+
+// skip returns the end of the value that begins at i. A nil index records nothing.
+func (x *index) skip(b []byte, i, depth int) int {
+	if i == len(b) {
+		return invalid
+	}
 	switch b[i] {
 	case '"':
 		return skipString(b, i)
-	case '{', '[':
-		return skipContainer(b, i)
+	case '{':
+		return x.skipContainer(b, i, depth, '}')
+	case '[':
+		return x.skipContainer(b, i, depth, ']')
+	case 't':
+		return skipLiteral(b, i, "true")
+	case 'f':
+		return skipLiteral(b, i, "false")
+	case 'n':
+		return skipLiteral(b, i, "null")
 	}
-	for i < len(b) && bytes.IndexByte([]byte(" \t\r\n,]}"), b[i]) < 0 {
+	return skipNumber(b, i)
+}
+
+func (x *index) skipContainer(b []byte, start, depth int, closer byte) int {
+	if depth == maxNesting {
+		return invalid
+	}
+	i := skipSpace(b, start+1)
+	if isAt(b, i, closer) {
+		return i + 1
+	}
+	first, isRecorded := 0, x != nil
+	if isRecorded {
+		first = len(x.open)
+	}
+	for isKey := closer == '}'; ; isKey = closer == '}' && !isKey {
+		if isKey && !isAt(b, i, '"') {
+			return invalid
+		}
+		end := x.skip(b, i, depth+1)
+		if end == invalid {
+			return invalid
+		}
+		if isRecorded {
+			x.open = append(x.open, token{int32(i - start), int32(end - start)})
+			if isRecorded = len(x.open) <= 2*maxMembers; !isRecorded {
+				x.open = x.open[:first]
+			}
+		}
+		i = skipSpace(b, end)
+		switch {
+		case isKey && isAt(b, i, ':'), !isKey && isAt(b, i, ','):
+			i = skipSpace(b, i+1)
+		case isKey || !isAt(b, i, closer):
+			return invalid
+		default:
+			if isRecorded {
+				x.record(b[start:i+1], first)
+			}
+			return i + 1
+		}
+	}
+}
+
+// record removes the tokens of a container from x.open, where they begin at first. It keeps them in
+// the index if the container is large.
+func (x *index) record(container []byte, first int) {
+	tokens := x.open[first:]
+	x.open = x.open[:first]
+	if len(container) >= minIndexed && x.size+len(tokens)+containerCost <= maxIndexed {
+		x.size += len(tokens) + containerCost
+		x.tokens[&container[0]] = slices.Clone(tokens)
+	}
+}
+
+// nextToken returns the token at offset i of a valid container, and the offset of the next token or
+// of the closing bracket.
+func nextToken(container []byte, i int) (_ token, next int) {
+	end := skipValue(container, i)
+	return token{int32(i), int32(end)}, skipSeparator(container, end)
+}
+
+// skipSeparator skips a comma or a colon in a valid container, if there is one, and the space around it.
+func skipSeparator(b []byte, i int) int {
+	i = skipSpace(b, i)
+	if b[i] == ',' || b[i] == ':' {
+		return skipSpace(b, i+1)
+	}
+	return i
+}
+
+func isAt(b []byte, i int, c byte) bool { return i < len(b) && b[i] == c }
+
+func isSpace(c byte) bool { return c <= ' ' && (c == ' ' || c == '\t' || c == '\n' || c == '\r') }
+
+func skipSpace(b []byte, i int) int {
+	for i < len(b) && isSpace(b[i]) {
 		i++
 	}
 	return i
 }
 
+func skipLiteral(b []byte, i int, literal string) int {
+	if !bytes.HasPrefix(b[i:], []byte(literal)) {
+		return invalid
+	}
+	return i + len(literal)
+}
+
+func skipNumber(b []byte, i int) int {
+	if b[i] == '-' {
+		i++
+	}
+	if isAt(b, i, '0') {
+		i++
+	} else if i = skipDigits(b, i); i == invalid {
+		return invalid
+	}
+	if isAt(b, i, '.') {
+		if i = skipDigits(b, i+1); i == invalid {
+			return invalid
+		}
+	}
+	if !isAt(b, i, 'e') && !isAt(b, i, 'E') {
+		return i
+	}
+	if isAt(b, i+1, '+') || isAt(b, i+1, '-') {
+		i++
+	}
+	return skipDigits(b, i+1)
+}
+
+// skipDigits skips one or more digits.
+func skipDigits(b []byte, start int) int {
+	i := start
+	for i < len(b) && b[i]-'0' <= 9 {
+		i++
+	}
+	if i == start {
+		return invalid
+	}
+	return i
+}
+
+// ones and highs have the lowest and the highest bit of each byte set.
+const ones, highs = 0x0101010101010101, 0x8080808080808080
+
 func skipString(b []byte, i int) int {
-	for i++; b[i] != '"'; i++ {
-		if b[i] == '\\' {
-			i++
-		}
-	}
-	return i + 1
-}
-
-func skipContainer(b []byte, i int) int {
-	for depth := 0; ; i++ {
-		switch b[i] {
-		case '"':
-			i = skipString(b, i) - 1
-		case '{', '[':
-			depth++
-		case '}', ']':
-			if depth--; depth == 0 {
-				return i + 1
+	for i++; i < len(b); {
+		if i+8 <= len(b) { // find the first quote, backslash or control character among eight bytes
+			word := binary.LittleEndian.Uint64(b[i:])
+			quotes, slashes := word^(ones*'"'), word^(ones*'\\')
+			found := ((quotes-ones)&^quotes | (slashes-ones)&^slashes | (word-ones*' ')&^word) & highs
+			if found == 0 {
+				i += 8
+				continue
 			}
+			i += bits.TrailingZeros64(found) / 8
+		}
+		switch c := b[i]; {
+		case c == '"':
+			return i + 1
+		case c < ' ':
+			return invalid
+		case c != '\\':
+			i++
+		case i+1 < len(b) && unescaped[b[i+1]] != 0:
+			i += 2
+		case hexEscape(b[i:]) != invalid:
+			i += hexEscapeSize
+		default:
+			return invalid
 		}
 	}
-}
-
-// elements iterates over a JSON array.
-type elements struct {
-	array []byte
-	at    int // offset of the next element, or of the closing bracket
-}
-
-func elementsOf(array []byte) elements { return elements{array: array, at: skipSpace(array, 1)} }
-
-// peek returns the next element and the offset of the element after it. At the end of the array,
-// element is nil.
-func (e *elements) peek() (element []byte, next int) {
-	if e.array[e.at] == ']' {
-		return nil, e.at
-	}
-	end := skipValue(e.array, e.at)
-	next = skipSpace(e.array, end)
-	if e.array[next] == ',' {
-		next = skipSpace(e.array, next+1)
-	}
-	return e.array[e.at:end], next
-}
-
-// rest returns the remaining elements. It reports false if there are too many.
-func (e *elements) rest() ([][]byte, bool) {
-	var found [][]byte
-	for {
-		element, next := e.peek()
-		if element == nil {
-			return found, true
-		}
-		if len(found) == maxMembers {
-			return nil, false
-		}
-		found = append(found, element)
-		e.at = next
-	}
-}
-
-// skipCommon skips the leading elements that are byte-for-byte equal, and returns their number.
-func skipCommon(a, b *elements) int {
-	for n := 0; ; n++ {
-		x, afterX := a.peek()
-		y, afterY := b.peek()
-		if x == nil || !bytes.Equal(x, y) {
-			return n
-		}
-		a.at, b.at = afterX, afterY
-	}
-}
-
-// member is a key and value of a JSON object.
-type member struct {
-	key   string
-	value []byte
-}
-
-// object holds the members of a JSON object, in order.
-type object struct {
-	list  []member
-	index map[string]int
-}
-
-func (o *object) find(key string) ([]byte, bool) {
-	i, ok := o.index[key]
-	if !ok {
-		return nil, false
-	}
-	return o.list[i].value, true
-}
-
-// members parses an object. It reports false if the object has too many members or a duplicate key.
-func (w *walk) members(b []byte) (object, bool) {
-	w.left -= int64(len(b))
-	o := object{index: make(map[string]int)}
-	for i := skipSpace(b, 1); b[i] != '}'; {
-		end := skipString(b, i)
-		key := unquote(b[i:end])
-		v := value(b, skipSpace(b, end)+1) // skip the colon
-		if _, twice := o.index[key]; twice {
-			w.ambiguous = true
-			return o, false
-		}
-		if len(o.list) == maxMembers {
-			return o, false
-		}
-		o.index[key] = len(o.list)
-		o.list = append(o.list, member{key: key, value: v})
-		i = skipSpace(b, skipSpace(b, end)+1) + len(v)
-		if i = skipSpace(b, i); b[i] == ',' {
-			i = skipSpace(b, i+1)
-		}
-	}
-	return o, true
+	return invalid
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/client"
 )
 
 // Agent is an agent with its newest version.
@@ -108,44 +107,4 @@ func optionalRef(r hawser.VersionRef) *Ref {
 		return nil
 	}
 	return new(ofRef(r))
-}
-
-// Difference describes the changes between two versions.
-type Difference struct {
-	From      Version      `json:"from"`
-	To        Version      `json:"to"`
-	Kind      string       `json:"kind" enum:"json,bytes" doc:"json if the difference is in changes, bytes if it is in ranges"`
-	Changes   []PathChange `json:"changes"`
-	Ranges    []ByteChange `json:"ranges"`
-	Truncated bool         `json:"truncated" doc:"whether there may be more differences than are listed"`
-	NotJSON   string       `json:"not_json,omitempty" doc:"why states that look like JSON were compared as bytes"`
-}
-
-// PathChange is a difference between two JSON states.
-type PathChange struct {
-	Change string `json:"change" enum:"added,removed,changed"`
-	Path   string `json:"path" doc:"a JSON Pointer (RFC 6901)"`
-	Old    string `json:"old,omitempty" doc:"the old value as JSON, possibly truncated"`
-	New    string `json:"new,omitempty" doc:"the new value as JSON, possibly truncated"`
-}
-
-// ByteChange is a range in which two states differ.
-type ByteChange struct {
-	OldStart int64 `json:"old_start"`
-	OldEnd   int64 `json:"old_end"`
-	NewStart int64 `json:"new_start"`
-	NewEnd   int64 `json:"new_end"`
-}
-
-// OfDifference returns the JSON form of a comparison of two versions.
-func OfDifference(d client.Diff) Difference {
-	kind := "bytes"
-	if d.JSON {
-		kind = "json"
-	}
-	return Difference{
-		From: OfVersion(d.From), To: OfVersion(d.To), Kind: kind, Truncated: d.Truncated, NotJSON: d.NotJSON,
-		Changes: All(d.Changes, func(c client.Change) PathChange { return PathChange{c.Kind.String(), c.Path, c.Old, c.New} }),
-		Ranges:  All(d.Ranges, func(r client.Range) ByteChange { return ByteChange(r) }),
-	}
 }

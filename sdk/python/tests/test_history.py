@@ -259,3 +259,13 @@ def test_sets_retention(hawser: testing.Server, agent: Agent) -> None:
     for wrong in ({}, {"keep_all": True, "keep_last": 1}, {"keep_within": 60}):
         with pytest.raises(Invalid):
             hawser.set_retention(agent.name, **wrong)
+
+
+def test_diff_of_a_long_text(agent: Agent) -> None:
+    text = "We have checked your order. " * 10
+    first, second = agent.save(["dropped", text + "100 EUR"]), agent.save([text + "900 EUR"])
+    _, change = agent.diff(first.number, second.number).changes
+    assert (change.path, change.old_path, change.shortened) == ("/0", "/1", True)
+    assert [edit[1:3] for edit in change.edits] == [("100", "900")]
+    _, change = agent.diff(first.number, second.number, full=True).changes
+    assert change.new == f'"{text}900 EUR"'

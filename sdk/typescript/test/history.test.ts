@@ -33,6 +33,7 @@ test("versions are found by labels and compared", async () => {
     { change: "changed", path: "/step", old: "1", new: "2" },
     { change: "added", path: "/log/1", new: '"x"' },
   ]);
+  assert.equal((await agent.diff(aged.version(1), aged.version(2), { full: true })).changes.length, 2);
   assert.equal((await agent.diff(aged.version(1))).to.version, aged.version(3));
   await agent.remove(aged.version(1), aged.version(2));
   await assert.rejects(agent.load({ version: aged.version(1) }), { code: "version_gone" });

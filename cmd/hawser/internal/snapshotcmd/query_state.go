@@ -35,7 +35,7 @@ func stateCommands(env *cmdutil.Env) *cli.Command {
 		Name: "diff", Usage: "show the differences between two versions in an archive", ArgsUsage: "FILE AGENT FROM TO",
 		Description: queryHelp("state diff", " FROM and TO are version numbers, and AGENT@FROM AGENT@TO selects the same versions. "+
 			"For JSON states, it lists the paths that differ, and for other states the byte ranges.", " researcher-7 1 2"),
-		Flags: append(chainFlags("FILE"), cmdutil.ExitCodeFlag()),
+		Flags: append(chainFlags("FILE"), cmdutil.ExitCodeFlag(), cmdutil.FullFlag()),
 		Action: historyQuery(env, false, func(c *cli.Context, v archiveview.View, ref hawser.VersionRef) error {
 			return diffVersions(env, c, archivedStates(c.Context, v), ref.Agent)
 		}),
@@ -85,5 +85,9 @@ func diffVersions(env *cmdutil.Env, c *cli.Context, read txncmd.StateReader, id 
 	if err != nil {
 		return err
 	}
-	return statecmd.ShowDiff(env, c, client.Compare(older, newer))
+	d, err := client.CompareContext(c.Context, older, newer, cmdutil.DiffOptions(c)...)
+	if err != nil {
+		return err
+	}
+	return statecmd.ShowDiff(env, c, d)
 }

@@ -35,7 +35,7 @@ func txnCommands(env *cmdutil.Env) *cli.Command {
 	}, &cli.Command{
 		Name: "show", Usage: "show a transaction in an archive, and what it changed", ArgsUsage: "FILE TXN",
 		Description: queryHelp("txn show", "\n\n"+txncmd.DiffHelp, " order-4711 --diff"),
-		Flags:       append(chainFlags("FILE"), txncmd.DiffFlag()),
+		Flags:       append(chainFlags("FILE"), txncmd.DiffFlag(), cmdutil.FullFlag()),
 		Action: query(env, func(c *cli.Context, v archiveview.View) error {
 			t, err := findNamed(c, func(r reading) (hawser.TxnInfo, error) {
 				return v.Txn(c.Context, hawser.TxnID{Namespace: r.namespace, ID: r.name})

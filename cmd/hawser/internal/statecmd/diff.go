@@ -20,21 +20,22 @@ import (
 func DiffCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "show the differences between two versions", ArgsUsage: "AGENT FROM TO",
-		Description: `For JSON states, lists the paths (RFC 6901) that were added, removed or changed. For
-other states, lists the byte ranges that differ. With --exit-code the exit code is 1 if the
+		Description: `For JSON states, lists the paths (RFC 6901) that were added, removed or changed. The
+items of lists are aligned, and a long text has one row for each changed passage. For other
+states, lists the byte ranges that differ. With --exit-code the exit code is 1 if the
 versions differ. AGENT@FROM AGENT@TO selects the same versions.
 
 Examples:
    hawser state diff researcher-7 1 2
-   hawser state diff researcher-7 1 2 -o json`,
-		Flags: []cli.Flag{cmdutil.ExitCodeFlag()},
+   hawser state diff researcher-7 1 2 --full -o json`,
+		Flags: []cli.Flag{cmdutil.ExitCodeFlag(), cmdutil.FullFlag()},
 		Action: func(c *cli.Context) error {
 			from, to, err := DiffArguments(c)
 			if err != nil {
 				return err
 			}
 			return cmdutil.WithTransfer(c, func(ctx context.Context, conn *client.Client) error {
-				d, err := conn.Agent(c.Args().First()).Diff(ctx, from, to)
+				d, err := conn.Agent(c.Args().First()).Diff(ctx, from, to, cmdutil.DiffOptions(c)...)
 				if err != nil {
 					return err
 				}
@@ -93,12 +94,13 @@ func versionArgument(c *cli.Context, i int) (uint64, error) {
 }
 
 func printStateDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
+	view := cmdutil.NewStateDiffView(d)
 	if cmdutil.WantsJSON(c) {
-		return env.WriteJSON(cmdutil.NewStateDiffView(d))
+		return env.WriteJSON(view)
 	}
 	t := cmdutil.NewTable("CHANGE", "PATH", "OLD", "NEW")
-	for _, ch := range d.Changes {
-		t.Add(ch.Kind.String(), ch.Path, ch.Old, ch.New)
+	for _, row := range cmdutil.ChangeRows(view.Changes) {
+		t.Add(row...)
 	}
 	if !d.JSON {
 		t = cmdutil.NewTable("OLD BYTES", "NEW BYTES")
@@ -116,8 +118,11 @@ func printStateDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
 	if err := t.Write(env.Stdout); err != nil {
 		return err
 	}
+	if cmdutil.IsShortened(view.Changes) {
+		cmdutil.NoteShortened(env)
+	}
 	if d.Truncated {
-		cmdutil.Notef(env.Stderr, "hawser: the diff is incomplete: some differences are omitted or merged\n")
+		cmdutil.Notef(env.Stderr, "hawser: the diff is incomplete: some differences are omitted or merged; \"state get\" prints a whole version\n")
 	}
 	cmdutil.Notef(env.Stderr, "%d bytes and %d bytes\n", d.From.Size, d.To.Size)
 	return nil

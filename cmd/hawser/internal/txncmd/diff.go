@@ -75,9 +75,25 @@ type ParticipantDiff struct {
 
 // differ compares the states before and after transactions.
 type differ struct {
-	read StateReader
+	read    StateReader
+	compare func(older, newer client.Checkpoint) (client.Diff, error)
+	// isShortened is set once a diff shows only a part of a value.
+	isShortened bool
 	// unreadable is the error of the first damaged or forbidden state. Such a state does not end the output.
 	unreadable error
+}
+
+func newDiffer(c *cli.Context, read StateReader) *differ {
+	return &differ{read: read, compare: func(older, newer client.Checkpoint) (client.Diff, error) {
+		return client.CompareContext(c.Context, older, newer, cmdutil.DiffOptions(c)...)
+	}}
+}
+
+// noteShortened follows a table of changes.
+func (d *differ) noteShortened(env *cmdutil.Env) {
+	if d.isShortened {
+		cmdutil.NoteShortened(env)
+	}
 }
 
 func (d *differ) ofTxn(t hawser.TxnInfo) (DiffView, error) {
@@ -119,8 +135,12 @@ func (d *differ) ofParticipant(p hawser.TxnParticipant) (ParticipantDiff, error)
 	} else if before, err = d.read(hawser.VersionRef{Agent: p.Agent, Number: change.From}); err != nil {
 		return change, err
 	}
-	diff := client.Compare(before, after)
+	diff, err := d.compare(before, after)
+	if err != nil {
+		return change, err
+	}
 	change.Diff = new(cmdutil.NewStateDiffView(diff))
+	d.isShortened = d.isShortened || cmdutil.IsShortened(change.Diff.Changes)
 	switch {
 	case change.From == 0:
 		change.Status = statusCreated
@@ -167,9 +187,7 @@ func (p ParticipantDiff) cells() (rows [][]string) {
 	case p.Status == statusCreated:
 		rows = append(rows, []string{p.Status})
 	}
-	for _, c := range p.Diff.Changes {
-		rows = append(rows, []string{c.Change, c.Path, c.Old, c.New})
-	}
+	rows = append(rows, cmdutil.ChangeRows(p.Diff.Changes)...)
 	for _, r := range p.Diff.Ranges {
 		rows = append(rows, []string{statusChanged, "(bytes)", fmt.Sprintf("%d-%d", r.OldStart, r.OldEnd), fmt.Sprintf("%d-%d", r.NewStart, r.NewEnd)})
 	}
@@ -184,7 +202,7 @@ func ShowTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo, read StateReade
 	if !c.Bool(flagDiff) {
 		return PrintTxn(env, c, t)
 	}
-	d := differ{read: read}
+	d := newDiffer(c, read)
 	view, err := d.ofTxn(t)
 	if err != nil {
 		return err
@@ -202,6 +220,7 @@ func ShowTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo, read StateReade
 	for _, row := range view.rows() {
 		table.Add(row...)
 	}
+	defer d.noteShortened(env)
 	return cmp.Or(table.Write(env.Stdout), d.unreadable)
 }
 
@@ -214,7 +233,7 @@ func PrintLog(env *cmdutil.Env, c *cli.Context, log iter.Seq2[hawser.TxnInfo, er
 	if err != nil {
 		return err
 	}
-	d := differ{read: read}
+	d := newDiffer(c, read)
 	log, noteOmitted := cmdutil.Truncate(env, limit, log)
 	defer noteOmitted()
 	views := cmdutil.Map(log, d.ofTxn)
@@ -222,6 +241,7 @@ func PrintLog(env *cmdutil.Env, c *cli.Context, log iter.Seq2[hawser.TxnInfo, er
 		err = cmdutil.PrintList(env, c, views, func(v DiffView) DiffView { return v }, cmdutil.Columns[DiffView]{})
 	} else {
 		err = printLogDiffs(env, views)
+		d.noteShortened(env)
 	}
 	return cmp.Or(err, d.unreadable)
 }

@@ -34,6 +34,7 @@ func LogFilterFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagUntil, Usage: "list the decisions up to `TIME`"},
 		&cli.StringFlag{Name: flagAgent, Usage: "list the decisions with the participant `AGENT`"},
 		DiffFlag(),
+		cmdutil.FullFlag(),
 	}
 }
 

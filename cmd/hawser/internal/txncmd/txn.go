@@ -97,7 +97,7 @@ func showCommand(env *cmdutil.Env) *cli.Command {
 		Name: "show", Usage: "show a transaction, its votes, and what it changed", ArgsUsage: "TXN",
 		Description: "A transaction that is not found has never begun, or is older than the transaction log.\nIf an id was used several times, the command shows its newest transaction.\n\n" +
 			DiffHelp + "\n\nExamples:\n   hawser txn show order-4711 --diff\n   hawser txn show order-4711 -o json",
-		Flags: []cli.Flag{DiffFlag()},
+		Flags: []cli.Flag{DiffFlag(), cmdutil.FullFlag()},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			t, err := conn.Txn(ctx, c.Args().First())
 			if err != nil {

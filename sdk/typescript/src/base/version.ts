@@ -85,6 +85,12 @@ export interface Change {
   old?: string;
   /** The new value. */
   new?: string;
+  /** The location in the old state, if it differs from `path`. */
+  old_path?: string;
+  /** Whether `old` or `new` is only a part of its value. */
+  shortened?: boolean;
+  /** The changed passages of a long string, each between two unchanged texts. */
+  edits?: { before: string; old: string; new: string; after: string }[];
 }
 
 /** The differences between two versions. */

@@ -388,9 +388,10 @@ export class Agent {
     }
   }
 
-  /** Compares two versions. Version 0 means the newest. */
-  async diff(from: number, to = 0): Promise<Diff> {
-    return (await this.db.call("GET", `diff/${this.name}`, { query: { from, to } })).json() as Diff;
+  /** Compares two versions. Version 0 means the newest. With `full`, long values are whole, up to a total of 16 MiB. */
+  async diff(from: number, to = 0, options: { full?: boolean } = {}): Promise<Diff> {
+    const query = { from, to, full: options.full ? "true" : undefined };
+    return (await this.db.call("GET", `diff/${this.name}`, { query })).json() as Diff;
   }
 
   /** Creates a new version with the state of an older version. */

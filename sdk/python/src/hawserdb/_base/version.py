@@ -9,7 +9,7 @@ import datetime
 import functools
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote, unquote
 
@@ -138,6 +138,12 @@ class Change:
     old: str
     """The previous value as shortened JSON, or "" if there was none."""
     new: str
+    old_path: str = field(default="", repr=False, compare=False)
+    """The location in the old state, if it differs from ``path``."""
+    shortened: bool = field(default=False, repr=False, compare=False)
+    """Whether ``old`` or ``new`` is only a part of its value."""
+    edits: Sequence[tuple[str, str, str, str]] = field(default=(), repr=False, compare=False)
+    """The changed passages of a long string: ``(before, old, new, after)``."""
 
 
 @dataclass(frozen=True)
@@ -155,7 +161,15 @@ class Diff:
     def of(cls, found: Mapping[str, Any]) -> Diff:
         """Parse a diff from a node's response."""
         changes = [
-            Change(c["change"], c["path"], c.get("old", ""), c.get("new", ""))
+            Change(
+                c["change"],
+                c["path"],
+                c.get("old", ""),
+                c.get("new", ""),
+                c.get("old_path", ""),
+                c.get("shortened", False),
+                tuple((e["before"], e["old"], e["new"], e["after"]) for e in c.get("edits", ())),
+            )
             for c in found["changes"]
         ]
         ranges = [
