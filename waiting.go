@@ -65,7 +65,7 @@ type Waiting struct {
 	// Number is the number of the message, or of the version that asks the question or crashed.
 	Number uint64
 	Since  time.Time
-	// Text is a one-line description.
+	// Text is a one-line description. A shortened question ends with "..." or "…".
 	Text string
 	// Key is the effect's idempotency key.
 	Key string

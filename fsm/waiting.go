@@ -263,7 +263,7 @@ func (w *waitingScanner) inboxQuestions(id hawser.AgentID) (found []hawser.Waiti
 			continue
 		}
 		found = append(found, hawser.Waiting{
-			Kind: hawser.WaitingMessage, Agent: id, Number: m.Number, Since: m.SentAt, Text: alert.FirstLine(m.Payload), Instance: m.Labels[hawser.LabelAnswerTo],
+			Kind: hawser.WaitingMessage, Agent: id, Number: m.Number, Since: m.SentAt, Text: alert.Excerpt(m.Payload), Instance: m.Labels[hawser.LabelAnswerTo],
 		})
 	}
 	return found, err

@@ -173,7 +173,7 @@ func TestWaitingAndHistory(t *testing.T) {
 			}
 			return found, got.Next
 		}
-		want := []string{"quarantine crew/mad", "message crew/poet A title?", "question runs/order-17"}
+		want := []string{"quarantine crew/mad", "message crew/poet A title?...", "question runs/order-17"}
 		if found, _ := list(""); !slices.Equal(found, want) {
 			t.Errorf("while the buyer runs: %q", found)
 		}

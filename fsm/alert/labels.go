@@ -4,6 +4,7 @@
 package alert
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"regexp"
@@ -129,6 +130,15 @@ func FirstLine(payload []byte) string {
 		return ""
 	}
 	line, _, _ := strings.Cut(Clip(string(payload[:min(len(payload), lineLength)])), "\n")
+	return line
+}
+
+// Excerpt is like [FirstLine], but ends with "..." if the payload has more text.
+func Excerpt(payload []byte) string {
+	line := FirstLine(payload)
+	if utf8.Valid(payload) && len(bytes.TrimSpace(payload[len(line):])) > 0 {
+		return line + "..."
+	}
 	return line
 }
 

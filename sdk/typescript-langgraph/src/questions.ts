@@ -36,10 +36,11 @@ export function labelled({ [asksLabel]: _, ...labels }: Record["labels"], questi
   return question === undefined ? labels : { ...labels, [asksLabel]: question };
 }
 
-/** Returns the first line of the first interrupt's question, truncated to fit a label. */
+/** Returns the first line of the first interrupt's question, truncated to fit a label. "…" marks that more follows. */
 function lineOf(interrupts: unknown): string {
   const value = (interrupts as { value?: unknown }[] | undefined)?.[0]?.value;
-  const first = (headline(value).trim().split("\n", 1)[0] as string).trimEnd();
+  const [start = "", next] = headline(value).trim().split("\n", 2);
+  const first = start.trimEnd() + (next === undefined ? "" : "…");
   const line = [...first.slice(0, 2 * maxLength + 2).replace(refused, " ")];
   return line.length <= maxLength ? line.join("") : `${line.slice(0, maxLength - 1).join("")}…`;
 }

@@ -72,7 +72,7 @@ it("takes any id and any question", async () => {
   const graph = echo(saver(), () => interrupt("Delete\tfile \ud83d?\r\nSoon."));
   for (const id of ids) await graph.invoke({ log: [id] }, { ...at(id), metadata: { run_id: "run\t1" } });
   const { waiting } = (await hawser.call("GET", "waiting", { query: { prefix } })).json() as { waiting: { text: string }[] };
-  expect(waiting.map(({ text }) => text)).toEqual(ids.map(() => "Delete file  ?"));
+  expect(waiting.map(({ text }) => text)).toEqual(ids.map(() => "Delete file  ?…"));
   expect((await all(saver().threads())).sort()).toEqual(ids.toSorted());
   for (const id of ids) {
     expect((await graph.invoke(new Command({ resume: "yes" }), at(id))).log).toEqual([id, "answer"]);

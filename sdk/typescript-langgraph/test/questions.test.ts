@@ -13,6 +13,7 @@ test.each([
   [{ action_requests: [null] }, '{"action_requests":[null]}'],
   [{ draft: "x".repeat(200), question: "Send it?" }, "Send it?"],
   [{ draft: "x".repeat(200) }, `draft: ${"x".repeat(92)}…`],
+  ["Send it?\n\nOnly to Ann.", "Send it?…"],
   [undefined, ""],
 ])("the headline of question %#", (value, line) => {
   const record = { id: "1", parent: "", channels: new Map(), writes: [], histories: new Map(), labels: {} };

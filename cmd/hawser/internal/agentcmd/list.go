@@ -215,21 +215,39 @@ func WaitingCommand(env *cmdutil.Env) *cli.Command {
                  if WHAT is empty, a step fails, and TEXT has its error:
                  fix the cause, and restart the program if it has ended
 
+A shortened TEXT ends with dots. Read the whole question before you answer it: in the console,
+with "hawser message list AGENT -o json", or with "python -m hawserdb.durable list".
+
 PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 
 Examples:
    hawser agent waiting
    hawser agent waiting crew -o json`,
-		Flags: []cli.Flag{cmdutil.LimitFlag()},
-		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Waiting, error] {
-			return conn.Waiting(ctx, c.Args().First(), cmdutil.LimitPlusOne(limit), scanProgress(env))
-		}, jsonview.OfWaiting, cmdutil.Columns[hawser.Waiting]{
-			Header: []string{"KIND", "AGENT", "WHAT", "SINCE", "INSTANCE", "TEXT"},
-			Row: func(w hawser.Waiting) []string {
-				return []string{w.Kind.String(), w.Agent.Name, cmp.Or(w.ID, cmdutil.FormatNonZero(w.Number)), cmdutil.FormatTime(w.Since), w.Instance, w.Text}
-			},
-		}),
+		Flags:  []cli.Flag{cmdutil.LimitFlag()},
+		Action: func(c *cli.Context) error { return listWaiting(env, c) },
 	}
+}
+
+func listWaiting(env *cmdutil.Env, c *cli.Context) error {
+	isShortened := map[hawser.WaitingKind]bool{}
+	err := cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Waiting, error] {
+		return conn.Waiting(ctx, c.Args().First(), cmdutil.LimitPlusOne(limit), scanProgress(env))
+	}, jsonview.OfWaiting, cmdutil.Columns[hawser.Waiting]{
+		Header: []string{"KIND", "AGENT", "WHAT", "SINCE", "INSTANCE", "TEXT"},
+		Row: func(w hawser.Waiting) []string {
+			if strings.HasSuffix(w.Text, "...") || strings.HasSuffix(w.Text, "…") {
+				isShortened[w.Kind] = true
+			}
+			return []string{w.Kind.String(), w.Agent.Name, cmp.Or(w.ID, cmdutil.FormatNonZero(w.Number)), cmdutil.FormatTime(w.Since), w.Instance, w.Text}
+		},
+	})(c)
+	if isShortened[hawser.WaitingMessage] {
+		cmdutil.Notef(env.Stderr, "hawser: some messages are shortened; \"hawser message list AGENT -o json\" shows them whole\n")
+	}
+	if isShortened[hawser.WaitingQuestion] {
+		cmdutil.Notef(env.Stderr, "hawser: some questions are shortened; the console shows them whole, and so does \"python -m hawserdb.durable list\" for runs\n")
+	}
+	return err
 }
 
 // scanProgress returns an option that prints the progress of a scan over all agents to stderr every

@@ -226,7 +226,8 @@ func runMessageWait(env *cmdutil.Env, c *cli.Context) error {
 func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list an agent's pending messages, oldest first", ArgsUsage: "AGENT",
-		Description: "Messages that a save has consumed are not listed.\n\n" +
+		Description: "Messages that a save has consumed are not listed. The table ends a shortened message with \"...\",\n" +
+			"and -o json shows each message whole.\n\n" +
 			"Examples:\n   hawser message list researcher-7\n   hawser message list researcher-7 -o json",
 		Flags: []cli.Flag{cmdutil.LimitFlag()},
 		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Message, error] {
@@ -246,17 +247,17 @@ var MessageColumns = cmdutil.Columns[hawser.Message]{
 // maxPreview is the number of characters of a message that a table shows.
 const maxPreview = 40
 
-// preview returns the start of the first line of payload, or "" if payload is not UTF-8.
+// preview returns the start of the first line of payload, or "" if payload is not UTF-8. It ends with
+// "..." if the payload has more text.
 func preview(payload []byte) string {
-	line, _, _ := strings.Cut(string(payload[:min(len(payload), 4*maxPreview)]), "\n")
 	if !utf8.Valid(payload) {
 		return ""
 	}
-	runes := []rune(strings.ToValidUTF8(line, "")) // truncation may have split a UTF-8 character
-	if len(runes) > maxPreview {
-		return string(runes[:maxPreview]) + "..."
+	line, _, _ := strings.Cut(fmt.Sprintf("%.*s", maxPreview, payload), "\n")
+	if strings.TrimSpace(string(payload[len(line):])) != "" {
+		return line + "..."
 	}
-	return string(runes)
+	return line
 }
 
 const flagAnonymous = "anonymous"

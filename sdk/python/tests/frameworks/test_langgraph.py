@@ -377,7 +377,7 @@ def test_people_answer_interrupts(
     config: RunnableConfig = {"configurable": {"thread_id": "1 ö"}}
     graph.invoke({"log": []}, config)
     answered = HawserSaver(hawser, prefix=saver._prefix).answered(graph)
-    for question, answer in (("Publish?", "yes"), ('{"sure": true}', {"sure": 1.5})):
+    for question, answer in (("Publish?…", "yes"), ('{"sure": true}', {"sure": 1.5})):
         (found,) = waiting(saver)
         assert found["text"] == question
         reply(hawser, found, answer)

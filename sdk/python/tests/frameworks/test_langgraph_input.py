@@ -55,7 +55,7 @@ def test_an_empty_id_names_no_thread(saver: HawserSaver) -> None:
 @pytest.mark.parametrize(
     ("question", "shown"),
     [
-        ("Subject\r\nText", "Subject"),
+        ("Subject\r\nText", "Subject…"),
         ("a\tb\x1b[0m\x85c\x00", "a b [0m c "),
         ({(1, 2): "x"}, "{(1, 2): 'x'}"),
         (

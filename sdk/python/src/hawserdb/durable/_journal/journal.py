@@ -143,7 +143,7 @@ def line_of(text: str) -> str:
     """Return the beginning of a text as one printable line that fits into a label."""
     printable = "".join(c if c.isprintable() else " " for c in text[: 2 * MAX_LABEL])
     line = " ".join(printable.split()).encode()
-    if len(line) <= MAX_LABEL:
+    if len(line) <= MAX_LABEL and not text[2 * MAX_LABEL :].strip():
         return line.decode()
     return line[: MAX_LABEL - 3].decode(errors="ignore") + "..."
 

@@ -389,7 +389,10 @@ class Series:
                 if version and ASKS in version.labels:
                     return
             log.error("%s", question)
-            label = question.encode(errors="replace")[:MAX_QUESTION].decode(errors="ignore")
+            text = question.encode(errors="replace")
+            if len(text) > MAX_QUESTION:
+                text = text[: MAX_QUESTION - 3] + b"..."
+            label = text.decode(errors="ignore")
             agent.save({"question": question}, labels={ASKS: label}, overwrite=True)
         except HawserError as error:
             # The series must continue anyway. The report is tried again at the next period.

@@ -48,7 +48,8 @@ def _summary(interrupts: Any) -> str:
         if isinstance(interrupts, Sequence)
         else ""
     )
-    first = _headline(value).strip().partition("\n")[0].rstrip()
+    first, _, rest = _headline(value).strip().partition("\n")
+    first = first.rstrip() + ("…" if rest else "")
     line = "".join(
         " " if is_refused(character) else character for character in first[: MAX_QUESTION + 1]
     )
