@@ -5,7 +5,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { fetchJSON, type Holding, isAllowed, path, type Version } from "./api";
+import { fetchJSON, forkAgent, type Holding, isAllowed, path, type Version } from "./api";
 import { Commands, Failure, Name } from "./components";
 import { command, count, targetArgs } from "./format";
 import { useLoad } from "./hooks";
@@ -79,8 +79,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
           isReady={target !== ""}
           lines={[command("hawser", "agent", "fork", ...targetArgs(namespace, `${name}@${number}`, target || "NAME"))]}
           run={async () => {
-            const body = { from: { agent: name, version: version.version } };
-            await fetchJSON(path("fork", target), { method: "POST", query: { namespace }, body });
+            await forkAgent(namespace, version, target);
             go(href("agent", target));
           }}
         >
@@ -106,7 +105,9 @@ export function Actions({ place, version, head, next, claim }: Props) {
             version.pinned = !version.pinned;
           }}
         >
-          <p>{version.pinned ? "Retention will be able to remove this version." : "Retention will never remove this version."}</p>
+          <p>
+            Retention will {version.pinned ? "be able to" : "never"} remove version {number}.
+          </p>
         </Action>
       )}
       {allowed.has("handover") && owner && waiting.length > 0 && (

@@ -31,7 +31,7 @@ export interface Call {
   method?: string;
   query?: Record<string, string | number | boolean | undefined>;
   headers?: Record<string, string>;
-  /** The request body, sent as JSON. */
+  /** The request body. Anything but a Blob is sent as JSON. */
   body?: unknown;
   signal?: AbortSignal;
 }
@@ -40,6 +40,15 @@ export interface Call {
 export function signIn(token: string): void {
   if (token) sessionStorage.setItem(tokenKey(), token);
   else sessionStorage.removeItem(tokenKey());
+}
+
+/** Returns the reason why a pasted text cannot be a token, or undefined if it may be one. */
+export function tokenError(token: string): Error | undefined {
+  const wrong = /[^\x21-\x7e]|["']/u.exec(token)?.[0];
+  if (!wrong) return undefined;
+  const code = (wrong.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0");
+  const name = /\p{Quotation_Mark}/u.test(wrong) ? "quotation marks" : /\s/.test(wrong) ? "a space" : `the character U+${code}`;
+  return new Error(`The token contains ${name}, which no token does. Paste only the token itself.`);
 }
 
 /** Reports whether there is a token. */
@@ -92,7 +101,7 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   if (call.method) headers.set("Hawser-Instance", self);
   const options: RequestInit = { method: call.method ?? "GET", headers, cache: "no-store" };
   if (call.signal) options.signal = call.signal;
-  if (call.body !== undefined) options.body = JSON.stringify(call.body);
+  if (call.body !== undefined) options.body = call.body instanceof Blob ? call.body : JSON.stringify(call.body);
   let answer: Response;
   try {
     answer = await fetch(`v1/${route}${search.size > 0 ? `?${search}` : ""}`, options);
@@ -123,6 +132,16 @@ export async function fetchJSON<T>(route: string, call: Call = {}): Promise<T> {
   const limit = AbortSignal.timeout(requestTimeout);
   const answer = await request(route, { ...call, signal: call.signal ? AbortSignal.any([call.signal, limit]) : limit });
   return answer.status === 204 ? (undefined as T) : ((await answer.json()) as T);
+}
+
+/** Creates the agent `target` from a version. If the agent exists, the error has the code "conflict". */
+export async function forkAgent(namespace: string | undefined, { agent, version }: Ref, target: string): Promise<void> {
+  try {
+    await fetchJSON(path("fork", target), { method: "POST", query: { namespace }, body: { from: { agent, version } } });
+  } catch (error) {
+    if (!(error instanceof Problem) || error.code !== "conflict") throw error;
+    throw new Problem(error.status, error.code, `The name is taken: ${target} already exists. Choose another name.`);
+  }
 }
 
 /**
@@ -278,6 +297,7 @@ export interface Message {
   from?: Ref;
   instance: string;
   sent_at: string;
+  size: number;
   payload?: string;
 }
 
@@ -288,9 +308,26 @@ export interface Holding {
   waiting: number;
 }
 
+export interface Edit {
+  before: string;
+  old: string;
+  new: string;
+  after: string;
+}
+
+export interface Change {
+  change: "added" | "removed" | "changed";
+  path: string;
+  old_path?: string;
+  old?: string;
+  new?: string;
+  shortened?: boolean;
+  edits?: Edit[];
+}
+
 export interface Difference {
   kind: "json" | "bytes";
-  changes: { change: "added" | "removed" | "changed"; path: string; old?: string; new?: string }[];
+  changes: Change[];
   ranges: { old_start: number; old_end: number; new_start: number; new_end: number }[];
   truncated: boolean;
 }

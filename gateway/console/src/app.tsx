@@ -4,7 +4,7 @@
 // The app shell: navigation and sign-in.
 
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
-import { fetchJSON, hasToken, isTransient, Problem, setIdentity, signIn } from "./api";
+import { fetchJSON, hasToken, isTransient, Problem, setIdentity, signIn, tokenError } from "./api";
 import { ClusterProvider, ClusterStatus, Leaderless } from "./cluster-status";
 import { Commands, ErrorBoundary, Failure, Name, Pending } from "./components";
 import { command } from "./format";
@@ -166,7 +166,7 @@ function Header({ place, identity, namespaces }: HeaderProps) {
             value={place.query.ns ?? "default"}
             onChange={(event) => go(href(current, "", { ns: event.currentTarget.value }))}
           >
-            {[...new Set(["default", ...namespaces])].map((name) => (
+            {[...new Set(["default", ...namespaces, place.query.ns ?? "default"])].map((name) => (
               <option key={name}>{name}</option>
             ))}
           </select>
@@ -224,6 +224,8 @@ function SignIn({ again }: { again: () => void }) {
   useEffect(() => input.current?.focus(), []); // the token is the only input on this screen
   const submit = async (event: Event) => {
     event.preventDefault();
+    const malformed = tokenError(token.trim());
+    if (malformed) return setError(malformed);
     signIn(token.trim());
     try {
       await fetchJSON("access/explain", { query: { action: "agents" } });

@@ -8,7 +8,7 @@ import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { fetchJSON, isAllowed, isForbidden } from "./api";
 import { command, duration, escapeBidi, formatTime } from "./format";
 import { useLoad, useNow } from "./hooks";
-import { change, go, here, href, type Query } from "./route";
+import { change, go, here, href, type Query, usePlace } from "./route";
 
 /** A name or other untrusted text. Its writing direction does not affect the surrounding text. */
 export function Name({ children }: { children: string }) {
@@ -74,14 +74,31 @@ export function Elapsed({ since }: { since: string }) {
 export function Find({ name = "find", label = "Find", also = {} }: { name?: string; label?: string; also?: Query }) {
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   useEffect(() => () => clearTimeout(timer.current), []);
+  const input = useRef<HTMLInputElement>(null);
+  const place = usePlace();
+  // Links and other controls also change the parameter. Text that the user has just typed wins.
+  useEffect(() => {
+    if (input.current && timer.current === undefined) input.current.value = here().query[name] ?? "";
+  }, [place]);
   const find = (event: { currentTarget: HTMLInputElement }) => {
     const { value } = event.currentTarget;
     clearTimeout(timer.current);
-    timer.current = setTimeout(() => go(change(here(), { [name]: value, ...also }), true), 250);
+    timer.current = setTimeout(() => {
+      timer.current = undefined;
+      go(change(here(), { [name]: value, ...also }), true);
+    }, 250);
   };
   return (
     <label>
-      {label} <input type="search" defaultValue={here().query[name] ?? ""} onInput={find} autocomplete="off" spellcheck={false} />
+      {label}{" "}
+      <input
+        ref={input}
+        type="search"
+        defaultValue={here().query[name] ?? ""}
+        onInput={find}
+        autocomplete="off"
+        spellcheck={false}
+      />
     </label>
   );
 }

@@ -142,18 +142,7 @@ export function plain(value: unknown): string {
   return JSON.stringify(value, null, 1);
 }
 
-/**
- * Returns, for each message, whether it is new. Usually a conversation grows at its end, and may
- * lose its beginning. After any other change, a message counts as old if an equal one existed
- * before.
- */
-export function newTurns(before: readonly Turn[], now: readonly Turn[]): boolean[] {
-  const [old, current] = [before, now].map((turns) => turns.map((turn) => JSON.stringify(turn))) as [string[], string[]];
-  for (let lost = 0; lost < old.length; lost++) {
-    const kept = old.length - lost;
-    if (kept <= current.length && current.slice(0, kept).every((turn, i) => turn === old[lost + i]))
-      return current.map((_, i) => i >= kept);
-  }
-  const known = new Set(old);
-  return current.map((turn) => !known.has(turn));
+/** Returns the parts of a message as one text. */
+export function textOf({ pieces }: Turn): string {
+  return pieces.map(({ name, text }) => (name ? `${name} ${text}` : text)).join("\n");
 }

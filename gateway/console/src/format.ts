@@ -20,6 +20,11 @@ export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
+/** Returns at most `limit` characters of a text, followed by "…" if it has more. */
+export function shorten(text: string, limit: number): string {
+  return text.length > limit ? `${text.slice(0, limit).replace(/[\ud800-\udbff]$/, "")}…` : text;
+}
+
 /** Returns "one agent" or "412 agents". */
 export function count(n: number, one: string, many = `${one}s`): string {
   return `${inWords(n)} ${n === 1 ? one : many}`;

@@ -5,7 +5,7 @@
 
 import { useState } from "preact/hooks";
 import { Action } from "./actions";
-import { fetchJSON, Problem, path, type Version } from "./api";
+import { fetchJSON, forkAgent, Problem, path, type Version } from "./api";
 import { Commands } from "./components";
 import { command, targetArgs } from "./format";
 import type { Served } from "./graph-tasks";
@@ -53,12 +53,7 @@ export function ForkStep({ namespace, served, points: [thread, ...subgraphs] }: 
   const target = thread.agent.slice(0, thread.agent.lastIndexOf("/") + 1) + (segment || "NAME");
   const copyOf = ({ agent }: Version) =>
     agent === thread.agent ? target : target + agent.slice(subgraphPrefix(thread.agent).length);
-  const fork = (from: Version) =>
-    fetchJSON(path("fork", copyOf(from)), {
-      method: "POST",
-      query: { namespace },
-      body: { from: { agent: from.agent, version: from.version } },
-    });
+  const fork = (from: Version) => forkAgent(namespace, from, copyOf(from));
   const run = async () => {
     if (served?.hasUser) await checkCreated(namespace, segment);
     await fork(thread);

@@ -9,7 +9,7 @@ import { isAllowed, type Version } from "./api";
 import { threadId } from "./checkpoint";
 import { AgentLink, Commands, Failure, Name, Pending } from "./components";
 import { isFields, word } from "./decode";
-import { digits, duration } from "./format";
+import { digits, duration, shorten } from "./format";
 import { ForkStep } from "./graph-fork";
 import {
   type GraphHistory,
@@ -233,6 +233,7 @@ function TaskRow({
     task.changed.length > 0 && `changed ${task.changed.join(", ")}`,
     subgraphs.length > 0 && "has a subgraph",
   ];
+  const note = notes.filter(Boolean).join(" · ");
   const figures = [
     tokens > 0 && `${digits(tokens)} tokens`,
     step.duration >= 0 && task === step.tasks[0] && `${elapsed(step.duration)}${hasPaused ? " with the wait" : ""}`,
@@ -244,12 +245,12 @@ function TaskRow({
           <Name>{task.node === "__start__" ? "Input" : task.node || "Task"}</Name>
         </b>{" "}
         {state !== "done" && <span class={state === "unfinished" ? "" : "needed"}>{state} </span>}
-        <Name>{notes.filter(Boolean).join(" · ").slice(0, lineLength)}</Name>
+        <Name>{shorten(note, lineLength)}</Name>
       </span>
       <span class="figures">{figures.filter(Boolean).join(" · ")}</span>
       {error && (
         <span class="error">
-          <Name>{error.slice(0, lineLength)}</Name>
+          <Name>{shorten(error, lineLength)}</Name>
         </span>
       )}
     </>
@@ -261,6 +262,7 @@ function TaskRow({
     </Limited>
   );
   const values: [string, unknown][] = [
+    ...(note.length > lineLength ? [["summary", note] as [string, unknown]] : []),
     ...(error.length > lineLength ? [["error", error] as [string, unknown]] : []),
     ...questions.map((question): [string, unknown] => ["question", question]),
     ...(answer === undefined ? [] : [["answer", answer] as [string, unknown]]),

@@ -5,8 +5,9 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { Problem, path, request } from "./api";
-import { Name } from "./components";
+import { Commands, Name } from "./components";
 import { shown } from "./events";
+import { command, targetArgs } from "./format";
 
 const maxSteps = 20; // the number of newest steps that are shown
 const maxLength = 20_000; // the number of newest characters that are shown per step
@@ -120,6 +121,7 @@ export function Output({ namespace, name }: { namespace: string | undefined; nam
           ))}
         </div>
       </section>
+      {tail.isPartial && <Commands lines={[command("hawser", "stream", "follow", ...targetArgs(namespace, name))]} />}
     </details>
   );
 }

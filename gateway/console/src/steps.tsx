@@ -6,7 +6,7 @@
 import type { Version } from "./api";
 import { Name } from "./components";
 import { word } from "./decode";
-import { capitalize, count, duration, formatTime } from "./format";
+import { capitalize, count, duration, formatTime, shorten } from "./format";
 import { useNow } from "./hooks";
 import { href } from "./route";
 import { errorOf, hasFailed, numberOf, recordsOf } from "./run-records";
@@ -76,7 +76,8 @@ function rowsOf(steps: ReadonlyMap<string, Step>, lanes: readonly Lane[], isNewe
     const step = steps.get(lane.child ?? lane.id);
     if (!step) return lane;
     const remark = step.state !== "done" && <Remark step={step} isNewest={isNewest} />;
-    return { ...lane, remark, details: <NamedValues values={{ Result: step.result ?? undefined }} /> };
+    const values = { Result: step.result ?? undefined, Error: step.error.length > lineLength ? step.error : undefined };
+    return { ...lane, remark, details: <NamedValues values={values} /> };
   });
 }
 
@@ -138,7 +139,7 @@ function Remark({ step: { state, next, error }, isNewest }: { step: Step; isNewe
         {next && isNewest ? <Countdown until={next} /> : ""}
         {error && ": "}
       </span>
-      {error && <Name>{error.slice(0, lineLength)}</Name>}
+      {error && <Name>{shorten(error, lineLength)}</Name>}
     </>
   );
 }

@@ -10,6 +10,7 @@ import { loadFields, messagesIn } from "./channels";
 import { checkpointType, openCheckpoint } from "./checkpoint";
 import { conversationIn, type Turn, turnOf } from "./conversation";
 import { type Fields, isFields, parse, piece, readText, word } from "./decode";
+import { shorten } from "./format";
 
 const maxTitle = 200; // characters
 const maxLines = 100; // lines of a session that are searched for the first message
@@ -125,5 +126,5 @@ function readSession(start: Uint8Array): Beginning {
 function titleOf(turns: readonly Turn[]): string {
   const texts = turns.map(({ who, pieces }) => (who === "Person" ? pieces.findLast(({ kind }) => kind === "text")?.text : ""));
   const text = (texts.find((one) => one?.trim()) ?? "").replace(/\s+/g, " ").trim();
-  return text.length > maxTitle ? `${text.slice(0, maxTitle)}…` : text;
+  return shorten(text, maxTitle);
 }

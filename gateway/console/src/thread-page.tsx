@@ -11,10 +11,10 @@ import { isFields, word } from "./decode";
 import { digits } from "./format";
 import { useLoad } from "./hooks";
 import { href } from "./route";
+import { LongText } from "./value";
 
 const maxListed = 100; // agents of a thread
 const maxLargeTitle = 80; // the longest title that is shown in a large font
-const maxError = 1000; // characters
 const pollInterval = 5000; // ms; a run can fail without a save of the displayed agent
 
 interface Props {
@@ -76,7 +76,7 @@ export function ServerThread(props: Props) {
       )}
       {failure && (
         <p class="failure">
-          The last run has failed: <Name>{failure}</Name>
+          The last run has failed: <LongText text={failure} />
         </p>
       )}
     </>
@@ -90,7 +90,7 @@ async function loadFailure(namespace: string | undefined, root: string, signal: 
   const id = Array.isArray(ended) ? word(ended.at(-1)?.run_id) : "";
   if (status !== "error" || !id) return "";
   const { error } = Object((await load(`${root.replace("/threads/", "/runs/")}/${id}`)).outcome);
-  return isFields(error) ? `${word(error.error)}: ${word(error.message)}`.slice(0, maxError) : "";
+  return isFields(error) ? `${word(error.error)}: ${word(error.message)}` : "";
 }
 
 /** Lists the agents that store a thread, when the user asks for them. */

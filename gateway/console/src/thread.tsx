@@ -80,7 +80,7 @@ function Questions({ interrupts }: { interrupts: readonly Interrupt[] }) {
     <ul>
       {interrupts.map(({ id, value }) => (
         <li key={id}>
-          <Value value={value} />
+          <Value value={value} isWhole />
         </li>
       ))}
     </ul>
@@ -105,7 +105,7 @@ function Question({ one, thread, value, done }: FormProps) {
   const answer = isJSON ? parse(text) : text;
   return (
     <Fields>
-      {value !== one.text && <Value value={value} />}
+      {value !== one.text && <Value value={value} isWhole />}
       <TextField label="Your answer" value={text} set={setText} />
       <label>
         <input type="checkbox" checked={isJSON} onChange={() => setJSON(!isJSON)} /> The answer is JSON
@@ -152,7 +152,7 @@ function Approval({ one, thread, actions, done }: FormProps & { actions: readonl
                   <Name>{arg}</Name>
                 </dt>
                 <dd>
-                  <Value value={given} />
+                  <Value value={given} isWhole />
                 </dd>
               </div>
             ))}

@@ -13,6 +13,7 @@ import { loadRunHistory, type RunHistory } from "./run-history";
 import type { Snapshot } from "./run-schedule";
 import { countAttempts, type Lane, type Scale, type Schedule, type Span, scaleOf } from "./spans";
 import { ticksOf } from "./ticks";
+import { LongText } from "./value";
 
 const listed = 50; // lanes that are shown at first
 const firstBudget = 16_000_000; // bytes of states that are loaded without asking the user
@@ -233,7 +234,7 @@ function SpanFacts({ span: { from, to, instance, outcome, error }, end }: { span
       began at {formatTime(from)} and {ending} {length((to ?? end) - from)}
       {error && (
         <>
-          : <Name>{error.slice(0, lineLength)}</Name>
+          : <LongText text={error} limit={lineLength} />
         </>
       )}
     </>

@@ -52,13 +52,14 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
   const dragged = useRef(0);
   const isLive = waiting !== undefined;
   const now = versions.length;
+  const selected = versions.findIndex((version) => version.version === at);
+  const place = selected < 0 ? now - 1 : selected; // the column that the keyboard focuses
 
   useEffect(() => {
     if (box.current?.contains(document.activeElement)) box.current.querySelector<HTMLElement>('[tabindex="0"]')?.focus();
   }, [at]);
 
   const move = (event: KeyboardEvent) => {
-    const place = versions.findIndex((version) => version.version === at);
     const steps: Record<string, number> = { ArrowLeft: place - 1, ArrowRight: place + 1, Home: 0, End: now - 1 };
     const next = steps[event.key];
     if (next === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
@@ -67,6 +68,7 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
       versions[next]?.version ?? (next < 0 ? (versions[0]?.version ?? 1) - 1 : isLive ? 0 : (versions.at(-1)?.version ?? 0) + 1);
     if (number > 0) pick(number, event.shiftKey ? from || at : undefined);
   };
+  const extend = (number: number) => (number < at ? pick(at, number) : pick(number, from || at));
   const cell = (column: number, end = column + 1) => ({ gridColumn: `${column + 2} / ${end + 2}` });
   const inRange = (number: number) => number > Math.min(from || at, at) && number < Math.max(from || at, at);
 
@@ -95,11 +97,11 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
             type="button"
             class={`version ${version.state} ${inRange(version.version) ? "between" : ""} ${version.version === from ? "from" : ""}`}
             style={cell(column)}
-            tabIndex={version.version === at ? 0 : -1}
+            tabIndex={column === place ? 0 : -1}
             aria-pressed={version.version === at}
             aria-label={describe(version)}
             title={describe(version)}
-            onClick={(event) => pick(version.version, event.shiftKey ? from || at : undefined)}
+            onClick={(event) => (event.shiftKey ? extend(version.version) : pick(version.version))}
             onPointerDown={() => {
               dragged.current = version.version;
             }}

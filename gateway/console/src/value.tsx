@@ -6,18 +6,26 @@
 import { useState } from "preact/hooks";
 import { Name } from "./components";
 import { Exact, Undecoded } from "./decode";
-import { bytes, digits } from "./format";
+import { bytes, digits, escapeBidi, shorten } from "./format";
 
 const shown = 100; // items of a list or object that are shown at first; a string shows ten times as many characters
 const open = 2; // nesting levels of the tree that are expanded at first
+const maxWholeDepth = 20; // the same for a whole value
+
+interface Props<T> {
+  value: T;
+  depth?: number;
+  /** Whether nothing is folded or cut at first, as for a question that the user must read before answering. */
+  isWhole?: boolean;
+}
 
 /** Shows a JSON value as a collapsible tree. */
-export function Value({ value, depth = 0 }: { value: unknown; depth?: number }) {
+export function Value({ value, depth = 0, isWhole = false }: Props<unknown>) {
   if (value instanceof Exact) return <span>{value.digits}</span>;
   if (value instanceof Undecoded) return <Bytes value={value} />;
-  if (typeof value === "string") return <LongText text={value} />;
+  if (typeof value === "string") return <LongText text={value} limit={isWhole ? Infinity : 10 * shown} />;
   if (typeof value !== "object" || value === null) return <span>{String(value)}</span>;
-  return <Items value={value} depth={depth} />;
+  return <Items value={value} depth={depth} isWhole={isWhole} />;
 }
 
 function Bytes({ value: { reason, length, excerpt } }: { value: Undecoded }) {
@@ -31,12 +39,12 @@ function Bytes({ value: { reason, length, excerpt } }: { value: Undecoded }) {
   );
 }
 
-function LongText({ text }: { text: string }) {
+/** Shows the first `limit` characters of a text, with a button for the rest. */
+export function LongText({ text, limit = 10 * shown }: { text: string; limit?: number }) {
   const [isComplete, setComplete] = useState(false);
-  const limit = 10 * shown;
   return (
     <bdi class="string">
-      {isComplete ? text : text.slice(0, limit)}
+      {escapeBidi(isComplete ? text : shorten(text, limit))}
       {text.length > limit && !isComplete && (
         <button type="button" onClick={() => setComplete(true)}>
           {digits(text.length - limit)} more characters
@@ -46,9 +54,9 @@ function LongText({ text }: { text: string }) {
   );
 }
 
-function Items({ value, depth }: { value: object; depth: number }) {
-  const [isOpen, setOpen] = useState(depth < open);
-  const [limit, setLimit] = useState(shown);
+function Items({ value, depth, isWhole }: Required<Props<object>>) {
+  const [isOpen, setOpen] = useState(depth < (isWhole ? maxWholeDepth : open));
+  const [limit, setLimit] = useState(isWhole ? Infinity : shown);
   const entries = Object.entries(value);
   if (entries.length === 0) return <span>{Array.isArray(value) ? "an empty list" : "an empty object"}</span>;
   return (
@@ -65,7 +73,7 @@ function Items({ value, depth }: { value: object; depth: number }) {
                 <Name>{name}</Name>
               </dt>
               <dd>
-                <Value value={item} depth={depth + 1} />
+                <Value value={item} depth={depth + 1} isWhole={isWhole} />
               </dd>
             </div>
           ))}

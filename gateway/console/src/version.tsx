@@ -6,17 +6,18 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Effect, Ref, Version } from "./api";
+import { Changes } from "./changes";
 import { checkpointType } from "./checkpoint";
 import { Commands, ErrorBoundary, Failure, Name, Pending } from "./components";
+import { Conversation } from "./conversation-view";
 import { maxLoad } from "./decode";
-import { bytes, capitalize, command, count, digits, displayName, formatTime, targetArgs } from "./format";
+import { bytes, command, displayName, formatTime, targetArgs } from "./format";
 import { ThreadSteps } from "./graph-steps";
 import { useHold } from "./hold";
 import { useLoad } from "./hooks";
 import { contentKind } from "./kinds";
 import type { Preview } from "./preview";
 import { change, href, type Place } from "./route";
-import { Speech } from "./speech";
 import { Steps } from "./steps";
 import { transactionHref } from "./transactions";
 import { Value } from "./value";
@@ -25,7 +26,6 @@ import { WorkflowRun } from "./workflow-run";
 
 const turnsShown = 30;
 const turnsBesideSteps = 10;
-const turnsBefore = 2; // old messages shown before the new ones
 
 /** The selected version, with its effects and the version to compare with. */
 export interface Chosen {
@@ -89,7 +89,7 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
   const { version } = shown;
   const show = data?.reading.show ?? asked;
   const views = { changes: "What changed", conversation: "Conversation", state: "State" };
-  const wantMore = (bytes: number) => setWanted({ number: version.version, asked, bytes: Math.min(maxLoad, bytes) });
+  const wantMore = (bytes: number) => setWanted({ number: version.version, asked, bytes });
   const kind = contentKind(version);
   const isNewest = isFollowing || number === head;
   const tabs = hasSteps(version) ? { steps: "Overview", ...views } : views;
@@ -149,7 +149,7 @@ function Body({ namespace, reading, isNewest, more }: BodyProps) {
         {preview?.turns && (
           <section aria-label="Conversation">
             <h2>Conversation</h2>
-            <Conversation reading={reading} limit={turnsBesideSteps} />
+            <Conversation reading={reading} limit={turnsBesideSteps} more={more} />
           </section>
         )}
         <section aria-label="Steps">
@@ -160,7 +160,7 @@ function Body({ namespace, reading, isNewest, more }: BodyProps) {
     );
   }
   if (show === "changes" || !preview) return <Changes reading={reading} compare={() => more(1)} />;
-  if (show === "conversation") return <Conversation reading={reading} limit={turnsShown} />;
+  if (show === "conversation") return <Conversation reading={reading} limit={turnsShown} more={more} />;
   if (show === "steps" && preview.value !== undefined) {
     if (kind !== "workflow-sdk") return <Steps namespace={namespace} version={version} run={preview.value} isNewest={isNewest} />;
     return <WorkflowRun version={version} events={preview.value} isNewest={isNewest} />;
@@ -174,7 +174,9 @@ function Body({ namespace, reading, isNewest, more }: BodyProps) {
       </button>
     );
   }
-  return <State namespace={namespace} version={version} preview={preview} more={() => more(4 * preview.loaded)} />;
+  return (
+    <State namespace={namespace} version={version} preview={preview} more={() => more(Math.min(maxLoad, 4 * preview.loaded))} />
+  );
 }
 
 function Facts({ version }: { version: Version }) {
@@ -278,111 +280,6 @@ function Source({ of, isOwn }: { of: Ref; isOwn?: boolean }) {
         </>
       )}
     </a>
-  );
-}
-
-/** Lists the differences between a version and an earlier one. */
-export function Changes({ reading, compare }: { reading: Reading; compare: () => void }) {
-  const { version, before, difference: data, writers = [] } = reading;
-  if (before === 0) return <p>This is the first version.</p>;
-  if (!data) {
-    return (
-      <button type="button" onClick={compare}>
-        Compare the states, about {bytes(version.size)} each
-      </button>
-    );
-  }
-  const changed = data.changes.length + data.ranges.length;
-  return (
-    <>
-      <p class="muted">
-        {changed === 0 ? "Nothing changed" : `${capitalize(count(changed, "change"))}${data.truncated ? " and more" : ""}`} since
-        version {before}.
-        {changed > 0 && writers.length > 0 && (
-          <>
-            {" "}
-            Written by <Name>{writers.join(", ")}</Name>.
-          </>
-        )}
-      </p>
-      <dl class="changes">
-        {data.changes.map((one) => (
-          <div key={one.path} class={one.change}>
-            <dt>
-              <Name>{one.path || "the whole state"}</Name> <span class="muted">{one.change}</span>
-            </dt>
-            {one.old !== undefined && (
-              <dd>
-                <del>
-                  <Name>{one.old}</Name>
-                </del>
-              </dd>
-            )}
-            {one.new !== undefined && (
-              <dd>
-                <ins>
-                  <Name>{one.new}</Name>
-                </ins>
-              </dd>
-            )}
-          </div>
-        ))}
-        {data.ranges.map((one) => (
-          <div key={one.new_start}>
-            <dt>
-              Bytes {digits(one.new_start)} to {digits(one.new_end)}
-            </dt>
-            <dd>
-              {bytes(one.new_end - one.new_start)} replaced {bytes(one.old_end - one.old_start)}
-            </dd>
-          </div>
-        ))}
-      </dl>
-    </>
-  );
-}
-
-/** Shows a conversation, and marks the messages that are new since the previous version. */
-function Conversation({ reading: { preview, fresh }, limit }: { reading: Reading; limit: number }) {
-  const [shown, setShown] = useState(0); // the number of messages that the user has asked to see
-  const turns = preview?.turns;
-  if (!turns) return <p>The loaded part of the state contains no messages. “State” shows the raw data.</p>;
-  // Start at the new messages, with a few earlier ones for context.
-  const first = fresh?.indexOf(true) ?? -1;
-  const few = first < 0 ? limit : Math.min(limit, turns.length - first + turnsBefore);
-  const hidden = Math.max(0, turns.length - (shown || few));
-  return (
-    <>
-      {hidden > 0 && (
-        <button type="button" onClick={() => setShown(turns.length - hidden + 10 * turnsShown)}>
-          {digits(hidden)} earlier
-        </button>
-      )}
-      <ol class="conversation" start={hidden + 1}>
-        {turns.slice(hidden).map((turn, i) => {
-          const isNew = fresh?.[hidden + i];
-          return (
-            <li key={hidden + i} class={`${turn.who === "Person" ? "person" : ""} ${isNew ? "new" : ""}`}>
-              <h3>
-                <Name>{turn.who}</Name> {isNew && <span class="needed">new</span>}
-              </h3>
-              {turn.pieces.map((part, place) =>
-                part.kind === "text" ? (
-                  <Speech key={place} who={turn.who} text={part.text} />
-                ) : (
-                  <details key={place}>
-                    <summary>
-                      {{ thought: "thought", call: "calls", result: "result of" }[part.kind]} <Name>{part.name}</Name>
-                    </summary>
-                    <pre>{part.text}</pre>
-                  </details>
-                ),
-              )}
-            </li>
-          );
-        })}
-      </ol>
-    </>
   );
 }
 

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
+import { done } from "../../../sdk/typescript/src/agents/run";
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
 import { openBrowser, openConsole } from "./browser";
 
@@ -80,7 +81,51 @@ test("the namespace that fills the disk is seen", async () => {
   await page.getByRole("link", { name: "Agents", exact: true }).click();
   await page.getByText("The largest namespace is").getByRole("link", { name: "research" }).click();
   await page.getByRole("row", { name: "crawler" }).waitFor();
+  await page.getByRole("link", { name: "Now" }).click();
+  await page.getByRole("heading", { name: "in the cluster. In the namespace research: Nothing needs attention." }).waitFor();
   assert.deepEqual(faults, []);
+});
+
+// Claim: a person reads the whole question of `turn.ask`, and the asker accepts an answer in plain words.
+test("a long question is answered in plain words", async () => {
+  const question = `Refund? ${"The parcel came late. ".repeat(60)}\nOnly if the amount is below 50 EUR.`;
+  await hawser.agent("people/boss").save({});
+  const asking = hawser.run(
+    "clerk",
+    async (turn) => {
+      turn.state.answer = (await turn.ask("people/boss", question)).json<string>();
+      return done;
+    },
+    { start: { answer: "" } },
+  );
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/people/boss");
+  await page.getByText("is waiting in the inbox").click();
+  await page.getByRole("button", { name: "more characters" }).click();
+  await page.locator(".inbox").getByText(question).waitFor();
+  await page.getByRole("link", { name: "Waiting for you" }).click();
+  await page.getByRole("heading", { name: /clerk asks people\/boss: .*\.\.\.$/ }).waitFor();
+  await page.getByText("Answer", { exact: true }).click();
+  await page.getByLabel("Your answer").fill("yes, of course");
+  assert.equal(await page.locator(".question").textContent(), question);
+  await page.getByRole("button", { name: "Answer" }).click();
+  assert.deepEqual(await asking, { answer: "yes, of course" });
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the screen of an agent with a history links to the form of an effect whose outcome is unknown.
+test("an effect in doubt is linked", async () => {
+  await hawser.agent("later/buyer").save(1);
+  const lease = randomBytes(16).toString("hex");
+  await hawser.call("PUT", `leases/${lease}`, { query: { namespace: undefined, ttl_ms: "60000", instance: "host-3" } });
+  const { fence } = (await hawser.call("POST", "claims/later/buyer", { query: { lease } })).json() as { fence: string };
+  await hawser.call("POST", "effects/later/buyer", { query: { id: "pay", policy: "ask" }, headers: { "Hawser-Fence": fence } });
+  await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
+  const { page } = await openConsole(browser, hawser.url, "#/agent/later/buyer");
+  await page.getByText("The outcome of the effect pay is unknown.").waitFor();
+  await page.getByRole("link", { name: "One thing is waiting for your answer" }).click();
+  await page.getByRole("heading", { name: "It is unknown whether later/buyer did pay" }).waitFor();
+  await call("POST", "resolve/later/buyer", { id: "pay", state: "done", reason: "paid" });
+  await page.close();
 });
 
 // Claim: if an agent without a version has an effect with an unknown outcome, the agent's screen
@@ -142,6 +187,9 @@ test("a token signs in", async () => {
     await page.keyboard.type("hawser-wrong");
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("alert").waitFor();
+    await page.getByLabel("Your token").fill(`“${alice.token}”`);
+    await page.getByRole("button", { name: "Sign in" }).click();
+    await page.getByText("The token contains quotation marks").waitFor();
     await page.getByLabel("Your token").fill(alice.token);
     await page.keyboard.press("Enter");
     await page.getByRole("table").waitFor();

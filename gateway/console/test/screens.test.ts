@@ -91,6 +91,13 @@ test("the list of agents is live", async () => {
   await page.getByLabel("Find").fill("FIR");
   await row("live/second").waitFor({ state: "detached" });
   assert.match(page.url(), /find=FIR/);
+  await page.getByLabel("Order").selectOption("size");
+  await row("live/second").waitFor();
+  const isBoxEmpty = () => document.querySelector<HTMLInputElement>("input[type=search]")?.value === "";
+  await page.waitForFunction(isBoxEmpty);
+  await page.goto(`${hawser.url}/#/agents?find=first`);
+  await page.getByRole("link", { name: "Agents", exact: true }).first().click();
+  await page.waitForFunction(isBoxEmpty);
   assert.deepEqual(faults, []);
 });
 
@@ -143,6 +150,21 @@ test("rolling back", async () => {
   await dialog.getByRole("button", { name: "Roll back to this version" }).click();
   await page.getByRole("heading", { name: "Version 3" }).waitFor();
   assert.deepEqual(await hawser.agent("undo me").load(), { word: "good" });
+  assert.deepEqual(faults, []);
+});
+
+test("a pin names its version, and a fork a taken name", async () => {
+  const { version } = await hawser.agent("original").save(1);
+  await hawser.agent("taken").save(1);
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/original");
+  const dialog = page.getByRole("dialog");
+  await page.getByRole("button", { name: "Pin" }).click();
+  await dialog.getByText(`Retention will never remove version ${version}.`).waitFor();
+  await dialog.getByRole("button", { name: "Cancel" }).click();
+  await page.getByRole("button", { name: "Fork" }).click();
+  await dialog.getByLabel("Name of the new agent").fill("taken");
+  await dialog.getByRole("button", { name: "Fork" }).click();
+  await dialog.getByText("The name is taken").waitFor();
   assert.deepEqual(faults, []);
 });
 

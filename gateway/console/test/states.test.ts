@@ -4,11 +4,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Version } from "../src/api";
-import { conversationIn, newTurns, type Turn } from "../src/conversation";
+import { conversationIn } from "../src/conversation";
 import { Exact, parse, readText } from "../src/decode";
 import { columnOf, owners } from "../src/lanes";
 import { unpack } from "../src/msgpack";
 import { type Row, update } from "../src/screens/agents";
+import { valuesInTail } from "../src/tail";
 
 /** Formats a conversation as "Person: hello | Agent: search({...})". */
 function describe(value: unknown): string {
@@ -115,17 +116,21 @@ test("states without a conversation", () => {
   assert.match(describe([{ role: "user", content: parts }]), /^Person: text /);
 });
 
-test("new messages", () => {
-  const turns = (words: string): Turn[] =>
-    Array.from(words, (text) => ({ who: "Person", pieces: [{ kind: "text", name: "", text }] }));
-  const fresh = (before: string, now: string) =>
-    newTurns(turns(before), turns(now))
-      .map((isNew) => (isNew ? "+" : "."))
-      .join("");
-  assert.equal(fresh("ab", "abab"), "..++");
-  assert.equal(fresh("abcd", "cdc"), "..+");
-  assert.equal(fresh("abc", "xbcd"), "+..+");
-  assert.equal(fresh("", "a"), "+");
+// Claim: wherever a state is cut, its end gives the complete messages in it, and no others.
+test("the end of a state", () => {
+  const messages = ["a", 'b "],[{', "c\\", "d\n", "e"].map((content) => ({ role: "user", content }));
+  const state = { first: [1], chat: { messages, step: 2 }, last: { list: [3, "]"] } };
+  const lines = messages.map((message) => `${JSON.stringify(message)}\n`).join("");
+  for (const text of [JSON.stringify(state), `${JSON.stringify(state, null, 2)}\n`, lines]) {
+    const starts = Array.from(text.matchAll(/\{\s*"role"/g), ({ index }) => index);
+    for (let cut = 1; cut < text.length; cut++) {
+      const found = valuesInTail(text.slice(cut)).map(describe).find(Boolean) ?? "";
+      const whole = starts.filter((start) => start >= cut).length;
+      const allowed = [whole, Math.max(0, whole - 1)].map((n) => describe(messages.slice(messages.length - n)));
+      const isListWhole = cut < (starts[0] ?? 0) && text !== lines; // its key may be cut, and the console then loads more
+      assert.ok(allowed.includes(found) || (isListWhole && found === ""), `${text.slice(cut)} gives ${found}`);
+    }
+  }
 });
 
 test("MessagePack", () => {

@@ -10,16 +10,18 @@ import { AnomalyList, useAnomalies } from "../anomalies";
 import { type Agent, type Effect, fetchJSON, type Holding, type Message, path, type Version } from "../api";
 import { load as loadPast } from "../audit";
 import { Leaderless } from "../cluster-status";
-import { Ago, Breadcrumbs, Elapsed, Failure, Name, Pending } from "../components";
-import { capitalize, count, countItems, digits, formatTime } from "../format";
+import { Ago, Breadcrumbs, Commands, Elapsed, Failure, Name, Pending } from "../components";
+import { capitalize, command, count, countItems, digits, formatTime, targetArgs } from "../format";
 import { useEvents, useLoad } from "../hooks";
 import { contentKind, isThread } from "../kinds";
 import { columnOf } from "../lanes";
 import type { Past } from "../moments";
 import { Output } from "../output";
+import { lineOf } from "../payload";
 import { change, go, here, href, type Place } from "../route";
 import { Heading, Members, ServerThread } from "../thread-page";
 import { Timeline, useColumns } from "../timeline";
+import { LongText } from "../value";
 import { type Chosen, VersionView } from "../version";
 import { oldestNumber, versionAt } from "../versions";
 import { type Known, useWaiting } from "../waiting";
@@ -28,7 +30,8 @@ const maxRecent = 3; // recent events that are listed
 const maxTitleLength = 80; // the longest name that is shown in a large font
 const claimInterval = 3000; // ms between loads of the claim, because no event reports a passive process
 const maxPassive = 5; // passive processes that are named
-const listed = 100; // inbox messages that are listed
+const listed = 100; // inbox messages that a node returns at most
+const listedBytes = 192 << 10; // a node may omit the next message above this total size
 const lineLength = 300; // characters shown per message
 
 interface Shown {
@@ -45,8 +48,6 @@ export function AgentScreen({ place }: { place: Place }) {
   const claim = useLoad((signal) => fetchJSON<Holding>(path("claims", name), { query, signal }), [], claimInterval);
   const inbox = useLoad((signal) => fetchJSON<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
   const anomalies = useAnomalies(namespace, name);
-  const showsWaiting = agent.data ? !agent.data.version || isThread(agent.data) : Boolean(agent.error);
-  const waiting = useWaiting(namespace, name, 5000, showsWaiting);
 
   const columns = useColumns();
   const head = agent.data?.version?.version ?? 0;
@@ -62,6 +63,15 @@ export function AgentScreen({ place }: { place: Place }) {
     [head > 0, isLive ? 0 : end, columns],
   );
   const versions = shown.data?.versions ?? [];
+  const mayWait = agent.data ? !agent.data.version || isThread(agent.data) : Boolean(agent.error);
+  const showsWaiting = mayWait || (shown.data?.effects.some(({ state }) => state === "open") ?? false);
+  const waiting = useWaiting(namespace, name, 5000, showsWaiting);
+  // The slider can move the selected version out of the timeline.
+  const isOutside = asked > 0 && shown.data !== undefined && !versions.some(({ version }) => version === asked);
+  const outside = useLoad(
+    async (signal) => (isOutside ? { asked, ...(await around(namespace, name, asked, 2, signal)) } : undefined),
+    [isOutside, asked],
+  );
   const retained = agent.data?.versions ?? 0;
   const isLong = retained > columns;
   const oldest = useLoad(
@@ -107,10 +117,11 @@ export function AgentScreen({ place }: { place: Place }) {
       </>
     );
   }
-  const selected = versions.find((version) => version.version === asked) ?? (asked === 0 ? versions.at(-1) : undefined);
+  const { versions: nearby = [], effects = [] } = (isOutside ? outside.data : shown.data) ?? {};
+  const selected = asked === 0 ? nearby.at(-1) : nearby.find((version) => version.version === asked);
   if (selected) {
-    const before = Number(place.query.from) || versions[versions.indexOf(selected) - 1]?.version || selected.parent;
-    held.current = { version: selected, before, effects: effectsOf(selected, versions, isLive, shown.data?.effects ?? []) };
+    const before = Number(place.query.from) || nearby[nearby.indexOf(selected) - 1]?.version || selected.parent;
+    held.current = { version: selected, before, effects: effectsOf(selected, nearby, isLive && !isOutside, effects) };
   }
   const chosen = selected || held.current?.version.version === asked ? held.current : undefined;
   const hold = (read: Chosen) => {
@@ -121,7 +132,7 @@ export function AgentScreen({ place }: { place: Place }) {
   // Wait until all parts have loaded, because a late part would shift the versions under the
   // pointer.
   const parts = [shown, claim, inbox, anomalies, ...(versions.length > 0 ? [past] : [])];
-  const isWaitingLoaded = !showsWaiting || waiting.known || waiting.error;
+  const isWaitingLoaded = !mayWait || waiting.known || waiting.error;
   const isComplete = head === 0 || (Boolean(isWaitingLoaded) && parts.every(({ data, error }) => data || error));
   const pick = (at: number, from?: number) => {
     const isSeen = versions.some((version) => version.version === at);
@@ -129,7 +140,7 @@ export function AgentScreen({ place }: { place: Place }) {
       change(place, {
         at: String(at),
         from: from && from !== at ? String(from) : undefined,
-        end: isSeen ? place.query.end : undefined,
+        end: isSeen || at === asked ? place.query.end : undefined,
       }),
       true,
     );
@@ -169,7 +180,7 @@ export function AgentScreen({ place }: { place: Place }) {
       {!kind && owner}
       {!kind && name.startsWith("server/") && <ServerThread namespace={namespace} name={name} />}
       {showsWaiting && <Blocked name={name} known={waiting.known} />}
-      <Inbox messages={inbox.data?.messages ?? []} />
+      <Inbox namespace={namespace} name={name} messages={inbox.data?.messages ?? []} />
       <AnomalyList found={anomalies.data} />
       <Output namespace={namespace} name={name} />
       {timeError && <Failure error={timeError} />}
@@ -185,7 +196,7 @@ export function AgentScreen({ place }: { place: Place }) {
           actions={(version) => <Actions place={place} version={version} head={head} next={next} claim={claim.data} />}
         />
       ) : (
-        shown.data && asked > 0 && <p>Version {asked} no longer exists.</p>
+        isOutside && outside.data?.asked === asked && <p>Version {asked} no longer exists.</p>
       )}
       {kind && isComplete && owner}
       {kind && history}
@@ -212,23 +223,26 @@ function Title({ name }: { name: string }) {
 }
 
 /** Lists the messages that the agent has not consumed yet. */
-function Inbox({ messages }: { messages: readonly Message[] }) {
+function Inbox({ namespace, name, messages }: { namespace: string | undefined; name: string; messages: readonly Message[] }) {
   if (messages.length === 0) return null;
+  const mayHaveMore = messages.length >= listed || messages.reduce((sum, { size }) => sum + size, 0) > listedBytes;
   return (
     <details class="inbox">
       <summary>
-        {capitalize(count(messages.length, "message"))} {messages.length === 1 ? "is" : "are"} waiting in the inbox
+        {capitalize(`${mayHaveMore ? "at least " : ""}${count(messages.length, "message")}`)}{" "}
+        {messages.length === 1 ? "is" : "are"} waiting in the inbox
       </summary>
       <ul>
-        {messages.slice(0, listed).map((message) => (
+        {messages.map((message) => (
           <li key={message.number}>
             <span class="muted">
               {message.from ? <Name>{message.from.agent}</Name> : <Name>{message.instance}</Name>}, <Ago at={message.sent_at} />:
             </span>{" "}
-            <Name>{message.payload === undefined ? "binary data" : message.payload.slice(0, lineLength)}</Name>
+            <LongText text={lineOf(message)} limit={lineLength} />
           </li>
         ))}
       </ul>
+      {mayHaveMore && <Commands lines={[command("hawser", "message", "list", ...targetArgs(namespace, name))]} />}
     </details>
   );
 }
@@ -343,7 +357,8 @@ function HistorySlider({ place, head, end, firstEnd }: { place: Place; head: num
         value={end}
         onInput={(event) => {
           const value = Number(event.currentTarget.value);
-          go(change(place, { end: value < head ? String(value) : undefined, at: undefined, from: undefined }), true);
+          const isFollowing = value === head && !place.query.at; // without an end, the timeline would return to the selected version
+          go(change(place, { end: isFollowing ? undefined : String(value) }), true);
         }}
       />
       <label>
@@ -391,8 +406,14 @@ function Blocked({ name, known }: { name: string; known: Known | undefined }) {
       </p>
     );
   }
+  const effect = waiting.find(({ kind }) => kind === "effect");
   return (
     <p>
+      {effect && (
+        <span class="needed">
+          The outcome of the effect <Name>{effect.id ?? ""}</Name> is unknown.{" "}
+        </span>
+      )}
       <a href={href("waiting", name)}>
         {countItems(waiting.length, true)} {waiting.length === 1 ? "is" : "are"} waiting for your answer
       </a>

@@ -48,8 +48,9 @@ export interface Row {
 
 /** The "Agents" screen. */
 export function Agents({ place }: { place: Place }) {
-  const { ns, find, sort, tag } = place.query;
+  const { ns, find, tag } = place.query;
   const status = statuses.find((known) => known === place.query.status);
+  const sort = find || tag || status ? undefined : place.query.sort; // the list by size has no filters
   const [partial, setPartial] = useState<Sums>();
   const loaded = useLoad((signal) => summarize(ns, place.name, setPartial, signal), [], 5000);
   const canReadAll = useCanReadAll(ns, place.name);
@@ -103,14 +104,16 @@ export function Agents({ place }: { place: Place }) {
               <select
                 value={sort ?? ""}
                 disabled={Boolean(tag)}
-                onChange={(event) => go(change(place, { sort: event.currentTarget.value, status: undefined }), true)}
+                onChange={(event) =>
+                  go(change(place, { sort: event.currentTarget.value, find: undefined, status: undefined }), true)
+                }
               >
                 <option value="">{tag ? "newest first" : "by name"}</option>
                 <option value="size">by size</option>
               </select>
             </label>
           </form>
-          {sort === "size" && !tag ? (
+          {sort === "size" ? (
             <Table rows={(sums?.largest ?? []).map(rowOf)} stored={stored} states={states} more={() => {}} />
           ) : (
             <List

@@ -6,7 +6,7 @@
 import { Fragment } from "preact";
 import { useContext, useEffect } from "preact/hooks";
 import { useAbandoned } from "../abandoned";
-import { type Activity, countActivity, loadActivity } from "../activity";
+import { countActivity, loadActivity } from "../activity";
 import { ActivityTable } from "../activity-table";
 import { AnomalyList, useAnomalies } from "../anomalies";
 import { type Cluster, type Condition, fetchJSON, type Health, type HealthAnswer } from "../api";
@@ -47,6 +47,7 @@ export function Now({ place }: { place: Place }) {
     10_000,
   );
   const canReadAll = useCanReadAll(namespace, "");
+  const listed = useLoad((signal) => fetchJSON<{ namespaces: string[] }>("namespaces", { signal }), [], 30_000);
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // reload, because a new leader or condition adds an entry to the history
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
@@ -67,12 +68,17 @@ export function Now({ place }: { place: Place }) {
   const total = problems.length + (waiting.known?.all.length ?? 0) + failures.length;
   const isComplete = waiting.known?.scannedTo === undefined && !failed.data?.next && failed.data?.complete !== false;
   const error = cluster.error ?? health.error ?? waiting.error ?? failed.error;
-  const isLoaded = waiting.known && health.data && failed.data && (left || past.error) && !error;
+  const isLoaded = waiting.known && health.data && failed.data && (left || past.error) && (listed.data || listed.error) && !error;
   const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // without full read access and complete data, some problems may be hidden
   const isServing = !cluster.error && cluster.data.leader !== "";
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   const status = cluster.data;
   const isNodeDown = status.members.some((member) => !isUp(member, status)); // its warnings would push the picture off the screen
+  const current = namespace ?? "default";
+  const hasOthers = current !== "default" || (listed.data?.namespaces.some((name) => name !== current) ?? false);
+  const agents = failed.data || failed.error ? cluster.data.agents : 0;
+  const counts = failed.data && countActivity(failed.data);
+  const hasVerdict = total > 0 || isKnown;
   const picture = (
     <section aria-labelledby="nodes">
       <h2 id="nodes">{cluster.error ? "The cluster, as last reported" : "The cluster"}</h2>
@@ -90,8 +96,18 @@ export function Now({ place }: { place: Place }) {
         {cluster.error ? "The state of the cluster is unknown." : nodesSentence(cluster.data)}{" "}
         {isServing && (
           <>
-            <Contents activity={failed.data} agents={failed.data || failed.error ? cluster.data.agents : 0} owners={owners} />{" "}
-            {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isComplete)}</em>}
+            {!counts && (hasOthers ? clusterSentence(agents) : agentsSentence(agents, owners))}{" "}
+            {hasOthers && (counts || hasVerdict) && (
+              <>
+                In the namespace <Name>{current}</Name>:{" "}
+              </>
+            )}
+            {counts && (
+              <>
+                <a href={href("activity")}>{counts}</a>.{" "}
+              </>
+            )}
+            {hasVerdict && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isComplete)}</em>}
           </>
         )}
       </h1>
@@ -185,15 +201,9 @@ function waits(known: Known | undefined): Alert[] {
   return alerts;
 }
 
-/** Counts the conversations and runs, or else the agents. */
-function Contents({ activity, agents, owners }: { activity: Activity | undefined; agents: number; owners: number }) {
-  const counts = activity && countActivity(activity);
-  if (!counts) return <>{agentsSentence(agents, owners)}</>;
-  return (
-    <>
-      <a href={href("activity")}>{counts}</a>.
-    </>
-  );
+/** Counts the agents of all namespaces. */
+function clusterSentence(agents: number): string {
+  return agents === 0 ? "" : `${capitalize(count(agents, "agent"))} in the cluster.`;
 }
 
 function agentsSentence(agents: number, owners: number): string {

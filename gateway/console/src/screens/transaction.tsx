@@ -5,13 +5,13 @@
 
 import { useState } from "preact/hooks";
 import { fetchJSON, Problem, path, type Version } from "../api";
+import { Changes } from "../changes";
 import { AgentLink, LoadNotice, Name, Pending, useCanReadAll } from "../components";
 import { count, formatTime } from "../format";
 import { useLoad } from "../hooks";
 import { href, type Place } from "../route";
 import { Awaited } from "../transaction-parts";
 import { loadTransaction, type Participant, type Transaction } from "../transactions";
-import { Changes } from "../version";
 import { read } from "../version-data";
 
 const pollInterval = 2000; // min ms between loads

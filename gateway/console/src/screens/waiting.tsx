@@ -10,8 +10,10 @@ import { AgentLink, Commands, Elapsed, ErrorBoundary, Failure, LoadNotice, Name,
 import { countItems, digits } from "../format";
 import { Fields, SubmitOperation, TextField } from "../forms";
 import { useEvents, useLoad } from "../hooks";
+import { contentOf, loadMessage } from "../payload";
 import type { Place } from "../route";
 import { ThreadForm } from "../thread";
+import { Value } from "../value";
 import {
   acknowledge,
   answerMessage,
@@ -196,6 +198,11 @@ function Item({ isOpened, ...props }: ItemProps & { isOpened: boolean }) {
   const { one, namespace } = props;
   const [isOpen, setOpen] = useState(isOpened);
   const { cause, summary, action, Form } = parts[one.kind];
+  const form = (
+    <Allowed namespace={namespace} agent={one.agent} action={action}>
+      <Form {...props} />
+    </Allowed>
+  );
   return (
     <li>
       <h3>{cause(one)}</h3>
@@ -210,14 +217,27 @@ function Item({ isOpened, ...props }: ItemProps & { isOpened: boolean }) {
       <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
         <summary>{summary}</summary>
         {isOpen && (
-          <Allowed namespace={namespace} agent={one.agent} action={action}>
-            <ErrorBoundary>
-              <Form {...props} />
-            </ErrorBoundary>
-          </Allowed>
+          <ErrorBoundary>{one.kind === "message" ? <AfterQuestion {...props}>{form}</AfterQuestion> : form}</ErrorBoundary>
         )}
       </details>
     </li>
+  );
+}
+
+/** Shows the whole question in a message, and only then the form. The list has only its first line. */
+function AfterQuestion({ namespace, one, children }: ItemProps & { children: ComponentChildren }) {
+  const { data, error } = useLoad((signal) => loadMessage(namespace, one.agent, one.number ?? 0, signal), []);
+  if (!data) return <Pending error={error} />;
+  const content = contentOf(data);
+  return (
+    <>
+      {content !== one.text && JSON.stringify(content) !== one.text && (
+        <div class="question">
+          <Value value={content} isWhole />
+        </div>
+      )}
+      {children}
+    </>
   );
 }
 
