@@ -10,7 +10,8 @@ import (
 // FieldLevel returns the lowest feature level that supports the agent's name and all fields that
 // are set in the save.
 func (s *Save) FieldLevel() uint32 {
-	if s.Keep != nil || len(s.Commits) > 0 || s.RestoresTags || s.TagsRecipients() {
+	hasLostTags := s.Tags != nil && len(s.Tags.Lost) > 0
+	if s.Keep != nil || len(s.Commits) > 0 || s.RestoresTags || hasLostTags || s.TagsRecipients() {
 		return table.Level11
 	}
 	if len(s.IfMissing) > 0 {

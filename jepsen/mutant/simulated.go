@@ -235,7 +235,7 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 		{
 			Name: "tags-dropped-by-save", Defect: "a save without tags removes the agent's tags",
 			By:   []string{"tags"},
-			File: "fsm/history/tags.go", Change: []string{"return tag.Of(c.Tx, a.ID, &a.AgentRecord)", "s.Tags = &table.Tags{}; return *s.Tags, nil"},
+			File: "fsm/history/tags.go", Change: []string{"return current, err", "s.Tags = &table.Tags{}; return *s.Tags, err"},
 			Workloads: []string{"tags"}, Faults: []string{"slow-links"},
 		},
 		{

@@ -6,11 +6,12 @@
 import asyncio
 import datetime
 import enum
+import threading
 
 import pytest
 from outside import working
 
-from hawserdb import AsyncHawser, Done, Invalid, durable
+from hawserdb import AsyncHawser, Done, HawserError, Invalid, durable
 
 TEXT = " a,b=ä+%&<i> "
 
@@ -135,3 +136,24 @@ def test_a_rollback_sets_the_tags_of_its_version(db):
     ticket.save("closed", tags=["closed"])
     ticket.rollback(1)
     assert (names(db, "open"), names(db, "closed")) == (["ticket/1"], [])
+
+
+def test_an_erasure_names_a_recipient_whose_first_step_fails(db):
+    db.agent("claim/1").send("open", create=True)
+
+    def forward(turn):
+        turn.send("expert/1", "diagnosis", create=True)
+        raise Done
+
+    db.run("claim/1", forward, start={})
+    stop = threading.Event()
+
+    def fail(turn):
+        turn.receive()
+        stop.set()
+        raise ConnectionError("the model is down")
+
+    db.serve("expert", fail, start={}, stop=stop)
+    with pytest.raises(HawserError) as raised:
+        db.agent("claim/1").erase()
+    assert list(raised.value.remaining) == ["expert/1"]

@@ -436,7 +436,8 @@ export class Turn<S> {
    * has not started yet, the save waits for it, or creates it with the options `create` and `tags`.
    */
   send(agent: string, payload: unknown, options: CreateOptions = {}): void {
-    this.#sent.push([agent, encode(payload).data, undefined, checkedCreation(options)]);
+    const { create, tags } = checkedCreation(options);
+    this.#sent.push([agent, encode(payload).data, undefined, create, tags]);
   }
 
   /**

@@ -3,7 +3,7 @@
 
 import { random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
-import { type CreateOptions, checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
+import { type CreateOptions, checkedCreation, checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
 import { type AgentInfo, type Diff, labelFilter, labelHeader, labelsIn, lastSave, type Version } from "../base/version.js";
 import { type Wake, wakeLabels, wakeOf } from "../base/wake.js";
 import { deltaType } from "../codec/delta.js";
@@ -498,7 +498,8 @@ export class Agent {
    * step then gets the `start` state.
    */
   async send(payload: unknown, options: CreateOptions & { labels?: Record<string, string> } = {}): Promise<number> {
-    return this.db.sender.send(this.name, payload, options.labels, options);
+    const { create, tags } = checkedCreation(options);
+    return this.db.sender.send(this.name, payload, options.labels, create, tags);
   }
 
   /** @internal Makes `receive` start again at the oldest message after the number `after`. */

@@ -5,7 +5,7 @@
 
 import { type Bytes, join, random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, type Problem } from "../base/errors.js";
-import type { CreateOptions, TagOptions } from "../base/tags.js";
+import type { TagOptions } from "../base/tags.js";
 import type { Version, VersionRef } from "../base/version.js";
 import { apply } from "../codec/delta.js";
 import { decodeJson, type Encoded, isJson } from "../codec/state.js";
@@ -15,7 +15,13 @@ import type { Handle } from "./handle.js";
 import { partOf } from "./message.js";
 
 /** A message to another agent. */
-export type Sending = [agent: string, payload: Bytes, labels?: Record<string, string> | undefined, creation?: CreateOptions];
+export type Sending = [
+  agent: string,
+  payload: Bytes,
+  labels?: Record<string, string> | undefined,
+  create?: boolean | undefined,
+  tags?: readonly string[] | undefined,
+];
 
 /** One agent's save in an atomic batch: its state, its metadata and its messages. */
 export interface Saving extends Encoded, TagOptions {
@@ -84,10 +90,10 @@ function newWrite(db: Connection, savings: [Handle, Saving][]): Call {
 
 /** Returns the fields of a part's JSON line that do not depend on the form of the state. */
 function headOf(db: Connection, agent: Handle, { type, labels, tags, order, schema, consume, send }: Saving): object {
-  const messages = send?.map(([to, payload, labels, creation]) => ({
+  const messages = send?.map(([to, payload, labels, create, recipientTags]) => ({
     agent: db.nameOf(to),
     labels,
-    ...creation,
+    ...(create && { create, tags: recipientTags }),
     ...partOf(payload),
   }));
   return { agent: agent.name, content_type: type, labels, tags, order, schema, consume, send: messages, ...agent.condition() };
