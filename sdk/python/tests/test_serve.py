@@ -21,7 +21,6 @@ from wait import until
 
 import hawserdb
 from hawserdb import AsyncHawser, Done, Hawser, Invalid, NotFound, probe
-from hawserdb._base.errors import from_problem
 from hawserdb._store.message import ANSWERS
 from hawserdb._tasks.calls import in_thread
 from hawserdb._workers.queue import Claimer
@@ -325,21 +324,6 @@ def test_bad_arguments_are_refused_at_once(hawser, agent):
     for wake in (("tes", HOUR), ("test", 5), HOUR):
         with pytest.raises(Invalid, match="wake"):
             agent.save([], wake=wake)
-
-
-def test_create_on_an_old_node_asks_for_an_upgrade(agent, monkeypatch):
-    def like_an_old_node(*_, **__):
-        raise from_problem(
-            {
-                "code": "invalid",
-                "detail": 'POST "/v1/messages/chat/a": this route has no parameter "create"',
-            }
-        )
-
-    with monkeypatch.context() as patch:
-        patch.setattr(agent._db, "call", like_an_old_node)
-        with pytest.raises(Invalid, match="upgrade all nodes"):
-            agent.send(1, create=True)
 
 
 WORKER = """

@@ -15,6 +15,7 @@ import json
 import os
 import pathlib
 import pickle
+import sys
 import threading
 import time
 import types
@@ -196,6 +197,7 @@ def test_a_dict_keeps_the_values_that_it_hides():
     "value",
     [
         types.MappingProxyType({"a": [1]}),
+        *([frozendict(a=[1], b=frozendict({2: 3}))] if sys.version_info >= (3, 15) else []),  # noqa: F821
         collections.ChainMap({"a": [1]}, {"a": 2, "b": 3}),
         time.gmtime(0),
         os.stat_result(range(10)),

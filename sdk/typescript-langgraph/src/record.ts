@@ -63,7 +63,7 @@ export interface Record {
    * with the checkpoint's id.
    */
   labels: { [label: string]: string };
-  /** The arguments of the last run that has saved or continued a root checkpoint. Release 0.3.0 drops them when it saves. */
+  /** The arguments of the last run that has saved or continued a root checkpoint. Old checkpoints lack them. */
   request?: Value | undefined;
 }
 

@@ -120,8 +120,7 @@ export function withGraph(request: Request, name: string | undefined): Request {
 
 /** Returns the request of a checkpoint, or throws `CannotResume`. */
 export async function loadRequest(codec: Codec, record: Record): Promise<Request> {
-  if (!record.request)
-    throw new CannotResume("the run's arguments are unknown, because the saver was of release 0.3.0 or earlier");
+  if (!record.request) throw new CannotResume("the run's arguments are unknown, because its checkpoint does not store them");
   const request = (await codec.load(record.request).catch((cause) => {
     throw new CannotResume("this process cannot decode the run's arguments", { cause });
   })) as Request;

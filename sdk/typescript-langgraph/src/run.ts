@@ -141,7 +141,7 @@ export class Run implements Active {
 }
 
 /** Starts tracking a run on a thread. */
-export type Begin = (thread: unknown, input: unknown) => Promise<Run | undefined>;
+export type Begin = (thread: unknown, input: unknown) => Promise<Run>;
 
 /** Receives the starts and the ends of a graph's runs. */
 export class RunHandler extends BaseCallbackHandler {
@@ -176,7 +176,7 @@ export class RunHandler extends BaseCallbackHandler {
     const input = "input" in inputs && inputs.input == null && Object.keys(inputs).length === 1 ? null : inputs;
     try {
       const run = await this.#begin(thread, input);
-      if (run) run.onEnd = () => this.#runs.delete(id); // LangGraph reports no end for a cancelled stream
+      run.onEnd = () => this.#runs.delete(id); // LangGraph reports no end for a cancelled stream
       this.#runs.set(id, run);
     } finally {
       if (!this.#runs.get(id)) this.#runs.delete(id);

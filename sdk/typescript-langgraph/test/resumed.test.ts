@@ -145,11 +145,14 @@ it.each([
   expect(seen).toEqual([seen[0], seen[0]]);
 });
 
-it("declines a thread of release 0.3.0", async () => {
+it("declines a thread without its run's arguments", async () => {
   const saver = saverWith();
   const graph = saver.track(chain({ work: dies(note("work")) }, { checkpointer: saver }));
   await crash(graph.invoke({ log: [] }, at), { isOld: true });
-  expect([await takeOver(saver, graph), (await labels())["hawser.declined"]]).toEqual([0, expect.stringContaining("0.3.0")]);
+  expect([await takeOver(saver, graph), (await labels())["hawser.declined"]]).toEqual([
+    0,
+    expect.stringContaining("does not store them"),
+  ]);
 });
 
 it.each([false, true])("uses an answer once, given by id: %s", async (isById) => {

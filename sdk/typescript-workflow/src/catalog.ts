@@ -3,7 +3,7 @@
 
 // Finds runs by status and workflow.
 //
-// The cluster indexes the tags of runs, but release 0.4.0 writes no tags. The agent PREFIX/index
+// The cluster indexes the tags of runs, but old runs have none. The agent PREFIX/index
 // therefore records whether all tags are current. Until they are, a query reads the names and labels
 // of all runs, and servers repair the tags in the background.
 
@@ -13,7 +13,6 @@ import { type AgentInfo, type Hawser, hasCode, type Version } from "hawserdb";
 import { defaultDeployment, hasEnded, orderOf, runTag, tagOf, tagValue, versionsBelow, workflowLabel } from "./metadata.js";
 
 const statuses = ["pending", "running", "completed", "failed", "cancelled"]; // in the order in which a run passes them
-const quietPeriod = 86_400_000; // ms without a write of 0.4.0, after which its processes are taken to have stopped
 const maxClockSkew = 60_000_000; // microseconds by which the clocks of two servers may differ
 const maxPage = 1000;
 
@@ -150,7 +149,7 @@ export class Catalog {
   }
 
   /**
-   * Calls `retag` for each run that release 0.4.0 has left with outdated tags or labels. It then
+   * Calls `retag` for each run with missing or outdated tags or labels. It then
    * records whether the index is complete, and returns that result.
    */
   async repair(retag: (name: string) => Promise<void>, signal: AbortSignal): Promise<boolean> {
@@ -161,7 +160,7 @@ export class Catalog {
       await index.save(state);
     };
     let hasRepaired = false;
-    let hasOldRuns = false; // a server of 0.4.0 may be waiting for those runs
+    let hasOldRuns = false; // their jobs have no tags, so the caller must delete them
     try {
       for await (const version of versionsBelow(this.#hawser, this.#runs)) {
         signal.throwIfAborted();
@@ -173,7 +172,7 @@ export class Catalog {
         await retag(version.agent);
       }
       if (state.isComplete) return true;
-      if (hasOldRuns || Date.now() - state.repairedAt < quietPeriod) return false;
+      if (hasOldRuns || hasRepaired) return false;
       await save({ ...state, isComplete: true });
       return true;
     } catch (error) {

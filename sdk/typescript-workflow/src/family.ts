@@ -5,7 +5,7 @@
 //
 // A run may pass its stream to a child, which may pass it on, and the payloads that show this may be
 // encrypted. A stream therefore ends when its run and all descendants of that run have ended. The end
-// is derived and not stored, so it also applies to the runs of earlier releases, and discards no write.
+// is derived and not stored, so it also applies to all stored runs, and discards no write.
 
 import type { Event } from "@workflow/world";
 import type { Hawser, Version } from "hawserdb";

@@ -118,7 +118,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
     await registered.catch(logRetry); // a server also starts during an outage
   }
 
-  /** Repairs the runs of 0.4.0. A server of the default deployment always checks them, because it may follow a downgrade. */
+  /** Repairs the runs without tags. A server of the default deployment always checks, because a restore can add such runs. */
   async function repairIndex(): Promise<number | undefined> {
     if (deployment !== defaultDeployment && (await catalog.isComplete())) return undefined;
     if (await catalog.repair(retag, closing)) return undefined;

@@ -3,8 +3,8 @@
 
 // The labels and tags of runs and of their other agents.
 //
-// Every release writes the labels `status` and `workflow`, so these labels are always current.
-// Release 0.4.0 writes no tags, so a run's tags may be missing or outdated until catalog.ts repairs them.
+// The labels `status` and `workflow` are always current.
+// An old run's tags may be missing or outdated until catalog.ts repairs them.
 
 import { createHash } from "node:crypto";
 import { PARENT_RUN_ID_ATTRIBUTE, ROOT_RUN_ID_ATTRIBUTE, ulidToDate, type WorkflowRun } from "@workflow/world";
@@ -16,7 +16,7 @@ import type { Log } from "./log.js";
 
 const maxTag = 117; // bytes
 
-/** The deployment of a server without the setting, and of release 0.4.0. */
+/** The deployment of a server without the setting, and of a run without tags. */
 export const defaultDeployment = "hawser";
 
 /** Returns the reason why a text cannot name a deployment, or `undefined` if it can. */
@@ -68,7 +68,7 @@ export const expiringWith = (prefix: string, runId: string) => ({
 /** The label `parent` of a run that no other run has started. */
 export const noParent = "none";
 
-/** The ids of the run that has started a run, and of its first ancestor. Releases before 0.6.0 do not write these labels. */
+/** The ids of the run that has started a run, and of its first ancestor. Old runs lack these labels. */
 export interface Lineage {
   parent: string;
   root?: string;

@@ -43,11 +43,11 @@ export interface Message {
 export interface JobRequest {
   /** The name of a job of the default deployment. */
   job?: string;
-  /** The name of a job of a named deployment. A server of 0.4.0 does not know this field, and so refuses the job. */
+  /** The name of a job of a named deployment. */
   pinnedJob?: string;
   queueName: string;
   runId?: string | undefined;
-  /** Whether the follower accepts the status 200. A follower of 0.4.0 does not. */
+  /** Whether the follower accepts the status 200. Servers of the previous release read it. */
   readsWaits?: boolean;
 }
 
@@ -110,7 +110,7 @@ export function createQueue(context: QueueContext): Queue {
       if (!jobs.covers(name) || !String(body.queueName).startsWith(queuePrefix)) {
         return new Response(`this route accepts only jobs from the queues ${queuePrefix}*`, { status: 400 });
       }
-      return respond(Boolean(body.readsWaits), (delivery) => deliver({ ...context, running }, name, delivery, handler));
+      return respond((delivery) => deliver({ ...context, running }, name, delivery, handler));
     },
   };
 }
@@ -124,7 +124,7 @@ function withKeyId(message: QueuePayload, keys: Keys): QueuePayload {
 }
 
 /** Runs a delivery, and returns the response that `JobRequest` describes. */
-function respond(readsWaits: boolean, work: (delivery: Delivery) => Promise<void>): Promise<Response> {
+function respond(work: (delivery: Delivery) => Promise<void>): Promise<Response> {
   return new Promise((resolve, reject) => {
     let stream: ReadableStreamDefaultController<Uint8Array> | undefined;
     let isCancelled = false;
@@ -141,7 +141,7 @@ function respond(readsWaits: boolean, work: (delivery: Delivery) => Promise<void
       resolve(new Response(body, { headers }));
     };
     const delivery = new Delivery((runIds) => {
-      if (!readsWaits || isCancelled) return;
+      if (isCancelled) return;
       if (!stream) beginStream();
       stream?.enqueue(new TextEncoder().encode(`${JSON.stringify(runIds)}\n`));
     });
@@ -266,7 +266,7 @@ export async function deleteJobsOfEndedRun(hawser: Hawser, prefix: string, runId
   });
 }
 
-/** Deletes the jobs without tags, which release 0.4.0 has queued, if their runs have ended. */
+/** Deletes the jobs without tags if their runs have ended. */
 export async function deleteOldTimers(hawser: Hawser, prefix: string, signal: AbortSignal): Promise<void> {
   for await (const { agent, tags } of versionsBelow(hawser, `${prefix}/queue`)) {
     signal.throwIfAborted();

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Runs are found by their tags, and expire with their streams. Runs of 0.4.0 stay listed.
+// Runs are found by their tags, and expire with their streams. Runs without tags stay listed.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -75,7 +75,7 @@ test("every filter returns the same pages from the index as from the names", asy
   await assert.rejects(world.runs.list({ pagination: { cursor: "no cursor" } }), { status: 400 });
 });
 
-test("runs of 0.4.0 are listed before and after a server has tagged them, and while 0.4.0 still writes", async (t) => {
+test("runs without tags are listed before and after a server has tagged them", async (t) => {
   const [done, open, recent, late] = [0, 3, 6, 9].map(idOf) as [string, string, string, string];
   for (const runId of [done, open]) await writeAsOldRelease("old", runId, "run_created", "pending");
   await writeAsOldRelease("old", done, "run_cancelled", "cancelled");
@@ -92,19 +92,19 @@ test("runs of 0.4.0 are listed before and after a server has tagged them, and wh
   assert.deepEqual(await namesBelow("old/runs", ["deployment=hawser"]), [`old/runs/${open}`, `old/runs/${done}`]);
   assert.equal((await labelsOf(`old/runs/${done}`))["hawser.finished"], "true");
 
-  // The index stays incomplete for a day after the last repair, and while a run of 0.4.0 is unfinished.
-  const repair = async (age: number) => {
-    await hawser.agent("old/index").save({ isComplete: false, repairedAt: Date.now() - age }, { overwrite: true });
+  // The index stays incomplete while a run that was repaired is unfinished.
+  const repair = async () => {
+    await hawser.agent("old/index").save({ isComplete: false, repairedAt: Date.now() }, { overwrite: true });
     return new Catalog(hawser, "old").repair(async () => assert.fail("all tags are current"), t.signal);
   };
-  assert.equal(await repair(2 * 86_400_000), false);
+  assert.equal(await repair(), false);
   await writeAsOldRelease("old", open, "run_cancelled", "cancelled");
   await writeAsOldRelease("old", late, "run_created", "pending");
   assert.deepEqual(await listed(world, { status: ["pending", "cancelled"] }), [late, open, done]);
   await write(world, late, "run_cancelled");
   await serve(t, "old", async () => {});
   await until(async () => (await namesBelow("old/runs", ["status=cancelled"])).length === 3);
-  assert.deepEqual([await repair(3_600_000), await repair(2 * 86_400_000)], [false, true]);
+  assert.equal(await repair(), true);
   assert.deepEqual(await listed(world), [late, recent, open, done]);
 });
 

@@ -205,7 +205,7 @@ def test_declines_a_thread_of_an_earlier_release_and_a_lost_breakpoint(saver):
         )
     make_due(saver, is_old=True)
     assert take_over(saver, graph) == []
-    assert "0.3.0" in labels(saver)["hawser.declined"]
+    assert "does not store them" in labels(saver)["hawser.declined"]
     assert calls == ["draft"]
 
 

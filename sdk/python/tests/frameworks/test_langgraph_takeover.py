@@ -264,18 +264,6 @@ def test_an_unread_stream_releases_its_lock(saver, tmp_path, is_async):
     assert is_done(saver, "t")
 
 
-def test_below_level_4_nothing_is_labelled(hawser, monkeypatch):
-    monkeypatch.setattr("hawserdb.langgraph._runs.monitor.QUEUE_LEVEL", 99)
-    saver = HawserSaver(hawser, prefix=f"takeover-{uuid.uuid4()}", ttl=11)
-    assert echo(saver).invoke({"messages": []}, at())["messages"] == ["answer"]
-    assert not any(
-        {"hawser.lease", "status"} & set(version.labels)
-        for version in hawser.agent(f"{saver._prefix}/t").versions()
-    )
-    assert saver._monitor.hold is None
-    assert list(saver.unfinished(echo(saver, name="echo"))) == []
-
-
 def test_mistakes_in_run_are_reported(saver, start, tmp_path, caplog):
     graph = supervisor(saver, tmp_path)
     with pytest.raises(TypeError, match="run must be a function"):

@@ -69,7 +69,7 @@ def _convert(path: str, value: Any, hint: Any, variables: TypeVars) -> Any:
         raise _mismatch(path, value, hint)
     if kind is typing.Literal:
         return next(arg for arg in args if value in (arg, getattr(arg, "value", arg)))
-    if type(kind).__name__ == "TypeAliasType":
+    if type(kind).__name__ == "TypeAliasType":  # typing_extensions has another such class
         return _at(path, value, kind.__value__, _bound(kind.__type_params__, args, variables))
     if not isinstance(kind, type):  # such as Final[int]
         return _at(path, value, args[0], variables) if len(args) == 1 else value

@@ -53,7 +53,7 @@ class Search:
 
     Args:
         to_json: Returns the JSON data of a value, or raises an error.
-        compact: The JSON has the unsorted, compact form of release 0.1.0.
+        compact: The JSON has the unsorted, compact form of runs of format 1.
         calls_factories: Default factories may be called, although they can have side effects.
             Otherwise a field with a factory counts as having its default if it is an empty
             collection.

@@ -85,7 +85,7 @@ def unknown_fields(
 ) -> list[str]:
     """Return the recorded fields that a class lacks.
 
-    ``extras`` are the recorded attributes that were not fields. Release 0.2.0 did not list them, so
+    ``extras`` are the recorded attributes that were not fields. Format 2 does not list them, so
     without the list a name also counts as known if a method of the dataclass uses it.
     """
     unknown = [

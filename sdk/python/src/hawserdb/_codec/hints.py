@@ -286,7 +286,7 @@ def _options(hint: Any, *, is_wrapped: bool) -> Iterator[Option]:
         yield from _options(args[0], is_wrapped=True)
     elif isinstance(hint, typing.NewType):
         yield from _options(hint.__supertype__, is_wrapped=True)
-    elif type(origin).__name__ == "TypeAliasType":
+    elif type(origin).__name__ == "TypeAliasType":  # typing_extensions has another such class
         try:
             value = _substitute(origin.__value__, _variables(origin, args))
         except NameError:  # it needs a name that exists only for type checkers

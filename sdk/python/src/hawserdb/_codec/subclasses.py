@@ -361,6 +361,9 @@ def _constructor_args(value: Any) -> list[Any]:
         viewed = value.copy()
         if type(viewed) is not cls and cls(viewed) == value:
             return [viewed]
+    with contextlib.suppress(Exception):  # an immutable mapping, such as frozendict
+        if isinstance(value, Mapping) and cls(items := dict(value)) == value:
+            return [items]
     raise Invalid(f"{cls.__name__} cannot be rebuilt")
 
 

@@ -7,8 +7,7 @@
 Each entry of the list has a path, a kind, and details. Inner values come before outer ones.
 Classes are looked up among those that the process has, and their constructors are not called.
 
-Release 0.2.0 reads the results of newer runs. It ignores unknown kinds, and additional details of
-classes.
+A reader ignores additional details of classes.
 """
 
 from __future__ import annotations
@@ -97,11 +96,11 @@ class Values:
     """Writes and reads values. It remembers the classes that it has seen.
 
     Args:
-        as_json: A value that has a JSON form is restored in that form, as in runs of release 0.1.0.
+        as_json: A value that has a JSON form is restored in that form, as in runs of format 1.
         edit: May replace each part of a value before it is written. It also gets the part's name.
         keep_subclasses: Also record the classes of subclass instances and mappings, and the field
-            names of named tuples. Without it, ``pack`` and ``digest`` return exactly what release
-            0.2.0 returns.
+            names of named tuples. Without it, ``pack`` and ``digest`` return exactly what runs of
+            format 2 store.
     """
 
     def __init__(
@@ -481,7 +480,7 @@ class _Writer:
         return self.classes.name(type(value))
 
     def _detail(self, names: Iterable[str]) -> list[list[str]]:
-        """Return a list of names as a detail that release 0.2.0 does not write."""
+        """Return a list of names as a detail that format 2 lacks."""
         return [list(names)] if self.keep_subclasses else []
 
 

@@ -86,7 +86,7 @@ class Record:
     request: Value | None = None
     """The arguments of the last run that has saved or continued a root checkpoint.
 
-    Release 0.3.0 drops them when it saves.
+    Old checkpoints lack them.
     """
 
     def add(self, writes: Iterable[Write]) -> Record:

@@ -426,8 +426,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Yield the ids of the threads whose newest checkpoint has the metadata in ``filter``.
 
         For example, a filter can select the threads of one user. A filter of strings and integers
-        reads no checkpoint, except for threads that are encrypted or were last saved by an earlier
-        release.
+        reads no checkpoint, except for threads that are encrypted or lack the labels for their
+        metadata.
         """
         wanted = Filter(filter)
         for agent in self.hawser.agents(self._prefix):

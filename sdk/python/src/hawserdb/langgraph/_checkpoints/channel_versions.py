@@ -13,7 +13,7 @@ from ..record import ChannelVersion, Record
 # Digits in a channel version, as in LangGraph's Agent Server; LangGraph compares versions as
 # strings.
 DIGITS = 32
-SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier releases
+SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of old checkpoints
 
 
 def version_after(current: str | None) -> str:
@@ -23,7 +23,7 @@ def version_after(current: str | None) -> str:
 
 
 def pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
-    """Convert an earlier release's or TypeScript's channel version to version_after's format."""
+    """Convert a short or TypeScript's channel version to version_after's format."""
     if isinstance(version, str):
         return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
     is_typescript = record.checkpoint and record.checkpoint.kind == "json"

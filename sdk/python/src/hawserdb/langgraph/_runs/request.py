@@ -133,7 +133,7 @@ class Request:
         """Return the request of a checkpoint, or raise CannotResume."""
         if not record.request:
             raise CannotResume(
-                "the run's arguments are unknown, because the saver was of release 0.3.0 or earlier"
+                "the run's arguments are unknown, because its checkpoint does not store them"
             )
         try:
             fields = load(serde, record.request)

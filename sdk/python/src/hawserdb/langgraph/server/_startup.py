@@ -96,7 +96,7 @@ async def has_common_ids(records: ServerRecords) -> bool:
     """Report whether the namespace shows the common ids of default assistants.
 
     The first start in an unused namespace saves a mark, so call this before any other save. The
-    mark has its own agent, because release 0.5.0 overwrites ``server/project``.
+    mark has an agent of its own.
     """
     # The listing comes first: if it has a record of a concurrent start, the mark exists too.
     is_used = await _is_used(records)

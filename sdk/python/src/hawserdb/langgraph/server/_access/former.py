@@ -3,8 +3,8 @@
 
 """Reaches the items that are stored below a doubled prefix.
 
-Releases up to 0.5.0 added the prefix of the store's handler to a client's namespace that already
-began with it. That doubled namespace is the *former place* of the items.
+Old items have the prefix of the store's handler twice, if their client's namespace already began
+with it. That doubled namespace is the *former place* of the items.
 """
 
 from __future__ import annotations

@@ -179,7 +179,7 @@ def _computed_fields(source: object) -> list[str]:
 def user_for_handlers(copy: Json) -> User:
     """Return a stored user whose readable fields equal their original values."""
     fields = {name: value for name, value in copy.items() if name not in (TYPES, OBJECTS)}
-    if TYPES not in copy:  # release 0.4.0 stored null for any object
+    if TYPES not in copy:  # such a copy has null for any object
         return User(fields, [name for name, value in fields.items() if _contains_null(value)])
     fields |= {
         name: RESTORERS[kind](fields[name])

@@ -20,8 +20,7 @@ THREAD = "/threads/{thread_id}"
 ASSISTANT = "/assistants/{assistant_id}"
 CRON = "/runs/crons/{cron_id}"
 RUN = THREAD + "/runs/{run_id}"
-# Release 0.4.0 passed these requests to http.app, whose mounts and patterns therefore keep their
-# precedence.
+# For these requests, the mounts and patterns of http.app take precedence.
 ADDED_ROUTES = {("GET", "/runs/{run_id}/stream"), ("PATCH", THREAD + "/state")}
 
 

@@ -6,7 +6,7 @@
 LangGraph identifies a call of a ``@task`` function or of a subgraph by its position in its caller.
 Unchanged code can make another call at a position too: after a retry, in a race, or on new data.
 Each saved call therefore has a mark with the digest of the code that has made it, and only a call
-of other code can stop a run. Releases up to 0.6.0 have saved no marks.
+of other code can stop a run. Old checkpoints have no marks.
 """
 
 from __future__ import annotations

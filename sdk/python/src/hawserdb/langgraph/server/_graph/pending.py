@@ -188,7 +188,7 @@ def _progress_of(writes: Sequence[SavedWrite]) -> dict[str, TaskProgress]:
 def _triggers_of(checkpoint: Checkpoint) -> Iterator[tuple[str, bool]]:
     """Yield each channel that will start a node, and whether it does so in the next step.
 
-    Releases up to 0.5.0 kept the channel of a removed node in all later checkpoints. A channel
+    Old threads keep the channel of a removed node in all later checkpoints. A channel
     therefore does not count if it precedes the last input, or a step that would have cleared it.
     """
     versions: Any = checkpoint["channel_versions"]

@@ -394,8 +394,7 @@ class ServerSaver(StepsSaver):
 def _number_at(agent: Agent, moment: datetime.datetime) -> int | None:
     """Return the version that an agent's first save after a moment has replaced.
 
-    Return 0 if that save has created the agent, and None if retention has left a gap there. Nodes
-    before 0.6.0 cannot select a version by its time.
+    Return 0 if that save has created the agent, and None if retention has left a gap there.
     """
     parent = None
     for version in agent.versions():

@@ -3,9 +3,9 @@
 
 """The default assistant of each graph, and its two ids.
 
-The common id is the same on other servers. The old id is that of releases 0.4.0 and 0.5.0.
+The common id is the same on other servers. Namespaces without a mark store the old id.
 Requests may use either id. A namespace always shows and stores the same one, because graphs use it
-as a key in the store, and because processes of those releases know only the old id.
+as a key in the store.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def common_id(graph: str) -> str:
 
 
 def old_id(graph: str) -> str:
-    """Return the id that releases up to 0.5.0 give to a graph's default assistant."""
+    """Return the id of a graph's default assistant in a namespace without the mark."""
     return str(uuid.uuid5(OLD_IDS, graph))
 
 

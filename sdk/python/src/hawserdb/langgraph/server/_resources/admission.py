@@ -362,9 +362,9 @@ class Admission:
         return not checkpoint or checkpoint.get("checkpoint_id") in breakpoints
 
     async def _unlisted_breakpoints(self) -> list[str]:
-        """Return the breakpoint at which a thread of release 0.4.0 waits, if there is one.
+        """Return the breakpoint at which an old thread waits, if there is one.
 
-        That release did not store ``breakpoints``, so this reads the outcome of the last run.
+        Such a thread lacks ``breakpoints``, so this reads the outcome of the last run.
         """
         thread = self._thread
         lists_breakpoints = "breakpoints" in thread

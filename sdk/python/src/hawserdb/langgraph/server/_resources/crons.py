@@ -144,7 +144,7 @@ async def _set_payload(call: ApiCall, cron: StoredCron, value: Json) -> None:
     _replace_thread_tags(cron, thread_tags(config))
     assistant = await assistants.for_run(call.backend, call.caller, payload)
     if payload["assistant_id"] != assistant["graph_id"]:
-        # A process of 0.5.0 knows only one of the ids of a default assistant.
+        # A namespace stores only one of the two ids of a default assistant.
         payload["assistant_id"] = assistant["assistant_id"]
     cron["metadata"] = metadata
     cron["payload"] = payload

@@ -90,7 +90,7 @@ async def _delete_in_node(backend: Backend, agent: AsyncAgent, thread_id: str) -
         await agent.delete()
     with contextlib.suppress(NotFound):
         work = await backend.records.agent("work", thread_id).show()
-        if work.version:  # the node was interrupted, or has release 0.4.0
+        if work.version:  # the node was interrupted
             await _remove(backend, thread_id, is_record_deleted=True)
 
 

@@ -80,7 +80,7 @@ def view(run: StoredRun, thread: StoredThread) -> Json:
 def modes_of(run: StoredRun) -> list[str] | None:
     """Return the modes in which the run protocol can stream a run.
 
-    Return None if they are unknown, because release 0.4.0 has ended the run.
+    Return None if they are unknown, because the ended run's record lacks them.
     """
     if run["protocol"] != "run":
         return ["values"]

@@ -42,4 +42,4 @@ class StoredAssistant(AssistantVersion, Attributed):
     versions: NotRequired[list[AssistantVersion]]
     """All versions, oldest first. The default assistant of a graph is not stored, and has none."""
     user_id: NotRequired[object]
-    """The identity of the creator, or None. Releases up to 0.5.0 stored none."""
+    """The identity of the creator, or None. Old records lack it."""

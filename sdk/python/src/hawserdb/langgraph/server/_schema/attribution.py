@@ -30,7 +30,7 @@ class Attributed(TypedDict, total=False):
     """The fields that threads, crons and assistants share."""
 
     attribution: list[str]
-    """The inherited tags. Releases up to 0.5.0 stored none."""
+    """The inherited tags. Old records lack them."""
     contributors: list[str]
     """Other values for the keys in ``attribution``. An erasure only names the record for them."""
     run_tags: list[str]

@@ -51,7 +51,7 @@ class StoredCron(StoredCaller, Attributed):
     assistant_id: NotRequired[str]
     """The id of the assistant that ``payload`` names."""
     graph_id: NotRequired[str]
-    """The assistant's graph at the last change of ``payload``. Releases up to 0.5.0 stored none."""
+    """The assistant's graph at the last change of ``payload``. Old records lack it."""
     has_own_assistant: NotRequired[bool]
     """Whether the cron's creator has also created its assistant."""
     next_run_date: NotRequired[str | None]

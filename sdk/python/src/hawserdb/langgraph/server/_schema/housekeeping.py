@@ -21,4 +21,4 @@ class StoredIndex(TypedDict, total=False):
     filter_keys: list[str]
     """The keys of metadata that authorization filters have used. This list only grows."""
     has_checked_threads: bool
-    """Whether the sweeper has searched once for the restored threads of release 0.4.0."""
+    """Whether the sweeper has searched once for old threads that were restored."""

@@ -66,7 +66,7 @@ class RunRequest(RepeatableOptions):
     checkpoint: Json
     """The keys of ``configurable`` that select the first checkpoint. Empty for the newest one."""
     headers: NotRequired[Json]
-    """The HTTP headers that the graph receives in ``configurable``. Release 0.4.0 stored none."""
+    """The HTTP headers that the graph receives in ``configurable``. Old records lack them."""
     checkpoint_id: NotRequired[str]
     """The client's option, which admission has merged into ``checkpoint``."""
     strict_resume: NotRequired[bool]
@@ -150,7 +150,7 @@ class StoredRun(StoredCaller):
     outcome: NotRequired[RunOutcome]
     """The result of an ended run."""
     modes: NotRequired[list[str] | None]
-    """The stream modes of an ended run. Release 0.4.0 did not store them."""
+    """The stream modes of an ended run. Old records lack them."""
     cancel_reason: NotRequired[str]
     """The text "REASON:ACTION" of a run that was cancelled."""
     is_deleted: NotRequired[bool]

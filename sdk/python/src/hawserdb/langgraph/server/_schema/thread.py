@@ -136,7 +136,7 @@ class OptionalThreadFields(GraphIds, total=False):
     answered: list[str]
     """The ids of the interrupts that unsuccessful runs have answered since the last success."""
     breakpoints: list[str]
-    """The checkpoints at which runs have stopped without an interrupt. Release 0.4.0 lists none."""
+    """The checkpoints at which runs have stopped without an interrupt. Old records lack them."""
     ignored_answer: IgnoredAnswer
     """The last stop after an ignored answer. It applies while only edits follow its checkpoint."""
     is_stateless: bool

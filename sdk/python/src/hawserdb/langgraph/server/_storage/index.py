@@ -24,8 +24,8 @@ from .._access.auth import AuthFilter
 from .._common.wire import Json, listed
 
 PARTIAL, WIDE = "partial", "wide"
-OVERFLOW = "overflow"  # release 0.4.0 gave a record with too many strings only this tag
-ALL_VALUES = "values"  # release 0.4.0 omits this tag, and the tags of values that are no strings
+OVERFLOW = "overflow"  # the only tag of an old record with too many strings
+ALL_VALUES = "values"  # old records lack this tag, and the tags of values that are no strings
 MAX_INDEXED = 12  # metadata values with a tag
 MAX_TAG = 100  # bytes of a readable tag
 MAX_KEYS = 8  # keys of filters

@@ -393,7 +393,7 @@ class ServerRecords:
             yield record
 
     def _add_value_tags(self, name: str) -> None:
-        """Save a record of release 0.4.0 again if its metadata has values other than strings.
+        """Save an old record again if its metadata has values other than strings.
 
         This blocks.
         """
@@ -410,7 +410,7 @@ class ServerRecords:
     def busy_stateless(self) -> Iterator[StoredThread]:
         """Yield the temporary threads that have an open run. This blocks."""
         for info in self.hawser.sync.agents(f"{PREFIX}/threads", tags=[STATELESS]):
-            if info.version and IDLE not in info.version.tags:  # release 0.4.0 never sets this tag
+            if info.version and IDLE not in info.version.tags:  # old records lack this tag
                 thread: Any = self.hawser.sync.agent(info.name).load(default=None)
                 if thread and thread["open"]:
                     yield thread

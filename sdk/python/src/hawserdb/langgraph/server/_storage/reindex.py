@@ -1,11 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Adds the tags for lists and other values that are not strings to the records of release 0.4.0.
+"""Adds the tags for lists and other values that are not strings to the records that lack them.
 
 No query finds the records that lack a tag. A search that needs those tags therefore first lists the
-records that have changed since the previous check, which also covers a rolling upgrade. It loads
-only the records of 0.4.0.
+records that have changed since the previous check, which also covers a restore. It loads only the
+records without those tags.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ OVERLAP = 60.0
 async def reindex(
     progress: Any, records: Iterable[AgentInfo], renew: Callable[[str], None], now: float
 ) -> None:
-    """Pass the name of each record of release 0.4.0 to ``renew``.
+    """Pass the name of each record without those tags to ``renew``.
 
     ``records`` begins with the newest record. The agent ``progress`` stores the time of the last
     check.

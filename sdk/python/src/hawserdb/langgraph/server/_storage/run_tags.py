@@ -28,7 +28,7 @@ def thread_tags(config: Json) -> list[str]:
 
 
 def stored_thread_tags(config: Json) -> list[str]:
-    """Return the valid ``thread_tags`` of a stored config. Release 0.4.0 accepted any value."""
+    """Return the valid ``thread_tags`` of a stored config. Old configs may have any value."""
     return list(filter(_is_tag, listed(config.get("configurable", {}).get("thread_tags"))))
 
 

@@ -86,7 +86,7 @@ def _start(request: RunRequest, continues: bool) -> Json:
     """Return the keys of ``configurable`` that select the point at which the graph starts."""
     if continues:
         return CONTINUE
-    # Release 0.4.0 has admitted answers that also name a checkpoint.
+    # A stored answer may also name a checkpoint.
     return {} if is_answer(request["command"]) else request["checkpoint"]
 
 

@@ -83,7 +83,7 @@ def _due_timers(backend: Backend) -> dict[str, int]:
 async def _check_restored(backend: Backend) -> None:
     """Periodically reconcile the restored records for which no worker gets a message.
 
-    These are crons, assistants, and the threads of release 0.4.0.
+    These are crons, assistants, and old threads.
     """
     records = backend.records
     while True:
