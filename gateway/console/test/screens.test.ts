@@ -5,7 +5,6 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
-import { awaitUndelete } from "../../../sdk/typescript/test/copies";
 import { openBrowser, openConsole } from "./browser";
 
 let browser: Browser;
@@ -193,7 +192,6 @@ test("a rollback shows what runs again before it can be confirmed", async () => 
 });
 
 test("an undeleted agent shows its newest version, and rolls back", async () => {
-  await awaitUndelete(hawser);
   const agent = hawser.agent("back/a");
   for (const word of ["good", "bad"]) await agent.save({ word });
   await agent.delete(); // the delete uses version number 3
@@ -222,7 +220,6 @@ test("a crew goes back to a time", async () => {
   const time = 1000 * Math.ceil(Date.parse(created_at) / 1000); // round up, because the form accepts only whole seconds
   while (Date.now() <= time) await new Promise((resolve) => setTimeout(resolve, time + 1 - Date.now()));
   for (const agent of [...crew, pruned, hawser.agent("team/young")]) await agent.save("bad");
-  await awaitUndelete(hawser);
   await pruned.remove(2);
   await hawser.agent("team/young").delete(); // delete and undelete, which uses up a version number without creating a version
   await hawser.agent("team/young").undelete();

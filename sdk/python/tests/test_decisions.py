@@ -41,7 +41,6 @@ class Reads:
 
 @pytest.fixture
 def reads(hawser, monkeypatch):
-    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 9)
     counts, request = Reads(), Transport.request
 
     async def counting(transport, method, path, **options):

@@ -334,7 +334,6 @@ def test_a_resolution_concerns_one_attempt(agent: Agent, monkeypatch: pytest.Mon
         return call(method, path, **options)
 
     call = agent._db.call
-    until(lambda: agent._db._transport.call("GET", "cluster").json()["feature_level"] >= 10)
     agent.save({})
     attempt()
     with monkeypatch.context() as patch:

@@ -231,8 +231,6 @@ def test_the_readme_shows_a_takeover_and_a_transfer(tmp_path: pathlib.Path) -> N
     with testing.server(3) as cluster:
         reader = Reader(cluster, tmp_path, "alice", "go", "README.md")
         binary = reader.environment["HAWSER_BINARY"]
-        status = [binary, "cluster", "status", "-o", "json"]
-        until(lambda: json.loads(run(*status))["feature_level"] >= 7)
         with reader.db, reader.terminal("bob", "bob"), reader.terminal("active", "alice") as active:
             until(lambda: all("Steps:2 " in reader.output(name) for name in ("active", "bob")))
             with reader.terminal("passive", "alice"):

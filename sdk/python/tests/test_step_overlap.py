@@ -34,7 +34,6 @@ TABLE = json.loads((ROOT / "client/agent/testdata/held_references.json").read_te
 @pytest.fixture
 def txn(hawser: Hawser) -> str:
     """An unused transaction id."""
-    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 7)
     return secrets.token_hex(4)
 
 

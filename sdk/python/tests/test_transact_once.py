@@ -14,7 +14,6 @@ import aged
 import pytest
 from relay import Relay
 from test_votes import LONG, credits_of, pay, wallet
-from wait import until
 
 from hawserdb import (
     Aborted,
@@ -36,7 +35,6 @@ from hawserdb import (
 
 @pytest.fixture
 def txn(hawser: testing.Server) -> str:
-    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 7)
     return uuid.uuid4().hex
 
 

@@ -74,7 +74,6 @@ def credits_of(db: Hawser, *names: str) -> list[int]:
 
 
 def test_an_undeleted_agent_votes(hawser, agent):
-    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 3)
     alice, bob = agent.name + "/a", agent.name + "/b"
     handle = hawser.agent(alice)
     handle.save({"credits": 100, "log": []})

@@ -6,7 +6,7 @@
 import { Annotation, Command, DeltaChannel, interrupt, START, StateGraph } from "@langchain/langgraph";
 import type { BaseCheckpointSaver, CheckpointMetadata, CheckpointTuple } from "@langchain/langgraph-checkpoint";
 import { type Server, startServer } from "hawserdb/testing";
-import { awaitUndelete, copies, unchanged } from "../../typescript/dist/test/copies.js";
+import { copies, unchanged } from "../../typescript/dist/test/copies.js";
 import { aes, HawserSaver, HawserStore } from "../src/index.js";
 import { ThreadLocation } from "../src/location.js";
 import { unpack } from "../src/record.js";
@@ -159,7 +159,6 @@ test("a fork of a version that names a missing checkpoint survives prune", async
 test("an undeleted thread accepts writes", async () => {
   await echo(saver).invoke(say("first"), at("t"));
   const { config } = await echo(saver).getState(at("t"));
-  await awaitUndelete(hawser);
   await saver.deleteThread("t");
   await hawser.agent(`${prefix}/t`).undelete();
   await saver.putWrites(config, [["other", 1]], "task");

@@ -19,9 +19,6 @@ let prefix: string;
 let calls: string[];
 beforeAll(async () => {
   hawser = await startServer();
-  const level = async () =>
-    ((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as Any).feature_level;
-  await vi.waitFor(async () => expect(await level()).toBeGreaterThanOrEqual(4), { timeout: 180_000 });
 });
 afterAll(() => hawser.stop());
 beforeEach(() => {

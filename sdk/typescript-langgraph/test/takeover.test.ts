@@ -21,12 +21,6 @@ let prefix: string;
 let folder: string;
 beforeAll(async () => {
   hawser = await startServer();
-  await until(async () => {
-    const cluster = (await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as {
-      feature_level: number;
-    };
-    expect(cluster.feature_level).toBeGreaterThanOrEqual(4);
-  });
 });
 afterAll(() => hawser.stop());
 beforeEach(() => {

@@ -15,7 +15,7 @@ import { guide, order } from "./app.js";
 
 // The types are resolved from this source file, but the import runs in the compiled test, which is
 // one directory deeper. The two paths therefore differ.
-const { awaitUndelete, copies, unchanged }: typeof import("../../typescript/dist/test/copies.js") = await import(
+const { copies, unchanged }: typeof import("../../typescript/dist/test/copies.js") = await import(
   new URL("../../../typescript/dist/test/copies.js", import.meta.url).href
 );
 
@@ -115,7 +115,6 @@ test("the first change of an undeleted thread restores its index entries", async
   const { memory } = open("undeleted");
   await say("real", "one");
   const messageIds = ids((await memory.listMessages({ threadId: "real" })).messages);
-  await awaitUndelete(hawser);
   await memory.deleteThread({ threadId: "real" });
   await hawser.agent("undeleted/threads/real").undelete();
   assert.equal(await say("real", "two"), "one | two");
@@ -124,7 +123,6 @@ test("the first change of an undeleted thread restores its index entries", async
 
 test("undeleted observations can be changed by their id", async () => {
   const { memory } = open("observed");
-  await awaitUndelete(hawser);
   await memory.initializeObservationalMemory({ threadId: "real", resourceId: "ada", scope: "thread", config: {} });
   await memory.clearObservationalMemory("real", "ada");
   await hawser.agent("observed/observations/thread:real").undelete();

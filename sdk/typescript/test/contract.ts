@@ -33,7 +33,6 @@ export async function checkContract(kind: string, write: (hawser: Server) => Pro
     promisify(execFile)(process.env.HAWSER_PYTHON || "python3", [operator, hawser.url, folder, name, ...step]);
   const hasMarker = (value: unknown) => inspect(value, { depth: null }).includes(marker);
   try {
-    await run("", "await_level");
     const written = await write(hawser);
     const whole = await written.read();
     assert.ok(hasMarker(whole));

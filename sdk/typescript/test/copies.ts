@@ -8,7 +8,6 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Server } from "../src/testing.js";
 
@@ -29,18 +28,6 @@ async function restore(hawser: Server, flag: string, name: string, to: string): 
   }
 }
 
-/**
- * Waits until the cluster supports undelete. That needs feature level 3, and a new cluster starts
- * at level 1.
- */
-export async function awaitUndelete(hawser: Server): Promise<void> {
-  for (const end = Date.now() + 120_000; ; await setTimeout(10)) {
-    const status = await hawser.call("GET", "cluster", { query: { namespace: undefined } });
-    if ((status.json() as { feature_level: number }).feature_level >= 3) return;
-    assert.ok(Date.now() < end, "the feature level does not rise");
-  }
-}
-
 /** The ways to copy the agent `name` to the agent `to`. */
 export const copies = {
   async fork(hawser: Server, name: string, to: string): Promise<void> {
@@ -49,7 +36,6 @@ export const copies = {
   restore: (hawser: Server, name: string, to: string) => restore(hawser, "--agent", name, to),
   restorePrefix: (hawser: Server, name: string, to: string) => restore(hawser, "--prefix", name, to),
   async forkAndUndelete(hawser: Server, name: string, to: string): Promise<void> {
-    await awaitUndelete(hawser);
     await (await hawser.agent(name).fork(to)).delete();
     await hawser.agent(to).undelete();
   },

@@ -111,8 +111,6 @@ test("an unknown effect is resolved as done, failed or to be retried", async () 
 });
 
 test("a resolution concerns one attempt", async (t) => {
-  const status = () => hawser.call("GET", "cluster", { query: { namespace: undefined } });
-  await until(async () => ((await status()).json() as { feature_level: number }).feature_level >= 10);
   const agent = hawser.agent("late");
   await agent.save(0);
   const attempt = () => assert.rejects(agent.effect("pay", () => Promise.reject(new Error("lost")), { onUnknown: "retry" }));

@@ -22,8 +22,6 @@ const timeout = 120_000; // no transaction may expire on a busy machine
 let hawser: Server;
 before(async () => {
   hawser = await startServer();
-  const status = () => hawser.call("GET", "cluster", { query: { namespace: undefined } });
-  await until(async () => ((await status()).json() as { feature_level: number }).feature_level >= 7);
 });
 after(() => hawser.stop());
 

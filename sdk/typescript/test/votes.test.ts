@@ -9,7 +9,6 @@ import { isTransient } from "../src/base/transient.js";
 import { done, Hawser, type Step, type Turn, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import * as aged from "./aged.js";
-import { awaitUndelete } from "./copies.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
@@ -51,7 +50,6 @@ test("all change or none", async () => {
 });
 
 test("an undeleted agent keeps its claim through an aborted transaction", async () => {
-  await awaitUndelete(hawser);
   const agent = hawser.agent("undeleted");
   await agent.save(options.start);
   await agent.delete();
@@ -199,15 +197,13 @@ test("run goes back to a version that the check accepts", async () => {
   );
 });
 
-/** Returns the options for a transaction with an id, once the cluster supports it. */
-async function once(id: string) {
-  const status = () => hawser.call("GET", "cluster", { query: { namespace: undefined } });
-  await until(async () => ((await status()).json() as { feature_level: number }).feature_level >= 7);
+/** Returns the options for a transaction with an id. */
+function once(id: string) {
   return { id, ...long };
 }
 
 test("a repeat returns the first commit, unless a rollback has undone it", async () => {
-  const [order, stop] = [await once("order-1"), await wallet("buyer")];
+  const [order, stop] = [once("order-1"), await wallet("buyer")];
   await assert.rejects(hawser.showTransaction(order.id), { code: "not_found" });
   for (const repeated of [false, true])
     assert.deepEqual(await hawser.transact({ buyer: -30 }, order), { versions: { buyer: aged.version(2) }, repeated });
@@ -221,7 +217,7 @@ test("a repeat returns the first commit, unless a rollback has undone it", async
 });
 
 test("an abort may be tried again", async () => {
-  const [order, payer, payee] = [await once("order-2"), await wallet("payer"), await wallet("payee")];
+  const [order, payer, payee] = [once("order-2"), await wallet("payer"), await wallet("payee")];
   const pay = () => hawser.transact({ payer: -101, payee: 101 }, order);
   // The id stays occupied until the deadline. On a starved machine, the call times out.
   const refused = hawser.transact({ payer: -1000, payee: 1000 }, { ...order, timeout: 2000 });
@@ -232,7 +228,7 @@ test("an abort may be tried again", async () => {
 });
 
 test("a lost response is no repeat", async () => {
-  const [order, stop] = [await once("order-3"), await wallet("unanswered")];
+  const [order, stop] = [once("order-3"), await wallet("unanswered")];
   await using relay = await relayTo(hawser.url);
   const client = new Hawser({ url: relay.url });
   const call = client.call.bind(client);
@@ -246,14 +242,14 @@ test("a lost response is no repeat", async () => {
 
 test("an invalid id is refused", async () => {
   for (const id of ["", "..", "a/b", "a b?"]) {
-    await assert.rejects(hawser.transact({ buyer: 1 }, await once(id)), { code: "invalid" });
+    await assert.rejects(hawser.transact({ buyer: 1 }, once(id)), { code: "invalid" });
     await assert.rejects(hawser.showTransaction(id), { code: "invalid" });
   }
 });
 
 test("a failing prepare is logged and reported", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
-  const order = await once("order-4");
+  const order = once("order-4");
   const failing = async (state: Wallet, { id }: TxnRequest) => {
     const failure = (await hawser.showTransaction(id)).participants[0]?.reason;
     if (!failure) throw Object.assign(new Error("the bank\nis down"), { transient: true });

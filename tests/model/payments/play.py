@@ -47,15 +47,11 @@ class _Player:
         self._numbers = itertools.count(1)
         self._known: set[str] = set()  # the commits that any audit has seen
         self._halves: set[str] = set()
-        self._director.until("the cluster has a transaction log", self._has_log)
         for name in crew.members:
             stage.hawser.agent(name).save(audit.START)
             crew.start(name)
         self._director.cut()
         self._states = self._director.settle()
-
-    def _has_log(self) -> bool:
-        return self._stage.hawser._transport.call("GET", "cluster").json()["feature_level"] >= 7
 
     def play(self, event: Event) -> None:
         self._stage.note(json.dumps(event))

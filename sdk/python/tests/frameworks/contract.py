@@ -112,10 +112,6 @@ class Operator:
             shared += report.get("shared_prefixes", [])
         return shared
 
-    def await_level(self) -> None:
-        """Wait until the new node has the features of this release."""
-        await_value(lambda: self._get("cluster")["feature_level"] >= 7, True)
-
     def check_listed(self, kind: str, status: str) -> None:
         """Check that the list of activity shows the conversation, and none of its parts."""
 

@@ -9,8 +9,6 @@ import contextlib
 import subprocess
 import tempfile
 
-from wait import until
-
 from hawserdb import testing
 from hawserdb.dev import binary
 
@@ -37,13 +35,7 @@ def restore_prefix(hawser: testing.Server, name: str, to: str) -> None:
     restore(hawser, name, to, "--prefix")
 
 
-def await_undelete(hawser: testing.Server) -> None:
-    """Wait until deletes can be undone. A new cluster starts at feature level 1."""
-    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 3)
-
-
 def fork_and_undelete(hawser: testing.Server, name: str, to: str) -> None:
-    await_undelete(hawser)
     hawser.agent(name).fork(to).delete()
     hawser.agent(to).undelete()
 

@@ -179,7 +179,6 @@ def test_contract(
     kind: str, write: Callable[[Hawser, str], Awaitable[Written]], variant: str, tmp_path: Path
 ) -> None:
     async def check(hawser: testing.Server) -> None:
-        Operator(hawser.url, str(tmp_path), "").await_level()
         written = await write(hawser, variant)
         commands = Operator(hawser.url, str(tmp_path), written.name)
         whole = await written.read()

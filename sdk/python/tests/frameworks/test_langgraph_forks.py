@@ -9,7 +9,7 @@ import json
 import uuid
 
 import pytest
-from copies import COPIES, await_undelete, fork, restore_prefix, unchanged
+from copies import COPIES, fork, restore_prefix, unchanged
 from graphs import at, crew, echo, remembering
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.types import Command, interrupt
@@ -202,7 +202,6 @@ def test_undeleted_thread_accepts_writes(hawser, prefix):
     graph = echo(saver)
     graph.invoke({"messages": ["first"]}, at())
     config = graph.get_state(at()).config
-    await_undelete(hawser)
     saver.delete_thread("t")
     hawser.agent(f"{prefix}/t").undelete()
     saver.put_writes(config, [("rounds", 1)], "task")

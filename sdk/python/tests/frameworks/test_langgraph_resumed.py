@@ -23,7 +23,6 @@ from langgraph.func import task
 from langgraph.graph import START, StateGraph
 from langgraph.runtime import RunControl, get_runtime
 from langgraph.types import Command, interrupt
-from wait import until
 
 from hawserdb.langgraph import CannotResume, ConcurrentRun, HawserSaver
 from hawserdb.langgraph.record import CONTENT_TYPE, pack, unpack
@@ -36,7 +35,6 @@ class Context:
 
 @pytest.fixture
 def saver(hawser):
-    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 4)
     return HawserSaver(hawser, prefix=f"resumed-{uuid.uuid4()}", ttl=60)
 
 

@@ -32,7 +32,6 @@ ALL = ["plan", "search", "read", "read", "send"]
 
 @pytest.fixture
 def saver(hawser):
-    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 4)
     return HawserSaver(hawser, prefix=f"takeover-{uuid.uuid4()}", ttl=10)
 
 
