@@ -17,7 +17,7 @@ import { compiledOf, type Graph } from "./run.js";
 export const topicLabel = "hawser.topic";
 
 const defaultName = "LangGraph"; // the name of a graph that was compiled without one
-const topicTag = "v2:"; // release 0.3.0 does not claim topics with this tag; it would ignore the run's request
+const topicTag = "v2:"; // marks the topic of a thread that stores its run's request
 const nameless = [topicTag, ""]; // the topics of threads that were stored without any name, not even the default one
 const maxFormerNames = 30; // a claim request has up to 64 topics
 const recentVersions = 100; // the versions of a thread that are searched for a topic

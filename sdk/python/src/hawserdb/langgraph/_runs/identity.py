@@ -18,7 +18,7 @@ from ..._workers.queue import TOPIC
 from ..labels import label_of
 
 DEFAULT_NAME = "LangGraph"  # the name of a graph that was compiled without one
-# Release 0.3.0 does not claim topics with this tag; it would ignore the run's request.
+# Marks the topic of a thread that stores its run's request.
 TOPIC_TAG = "v2:"
 # The topics of threads that were stored without any name, not even the default one.
 NAMELESS = (TOPIC_TAG, "")
