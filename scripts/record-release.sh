@@ -20,8 +20,9 @@ python=$(environment "$1" "$project_python" sdk/python/requirements-dev.txt sdk/
 
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
-"${GO:-go}" build -o "$built/hawser" ./cmd/hawser
-export HAWSER_BINARY="$built/hawser"
+export HAWSER_BINARY="$built/hawser-$commit"
+"${GO:-go}" build -o "$HAWSER_BINARY" ./cmd/hawser
+"${GO:-go}" test -count=1 -run '^TestRecordIncrements$' ./tests/releases -args -releases.programs="$built" -released.write="$commit"
 for recorder in journals.record journals.series agent_recording.record server_recording.record; do
 	PYTHONPATH=$PWD/sdk/python/src:sdk/python/tests:sdk/python/tests/frameworks "$python/bin/python" -B -m $recorder "internal/testutil/compat/testdata/$commit"
 done

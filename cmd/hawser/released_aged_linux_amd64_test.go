@@ -220,9 +220,9 @@ func (r *agedRecorder) commit(id string) {
 
 // writeAnswers records the facts about the agents, and the release's answers that no date changes.
 func (r *agedRecorder) writeAnswers(names []string) {
-	var answers []releasedAnswer
+	var answers []compat.Answer
 	note := func(line string, isArchived bool) {
-		answers = append(answers, releasedAnswer{line, isArchived, r.run(line)})
+		answers = append(answers, compat.Answer{Command: line, Archived: isArchived, Printed: r.run(line)})
 	}
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		a := describeAged(r.t, r.db, name)
@@ -236,7 +236,7 @@ func (r *agedRecorder) writeAnswers(names []string) {
 	note("agent list --all-namespaces", false)
 	note("state versions plain --namespace young", true)
 	note("txn list --log", true)
-	writeAnswers(r.t, "aged.json", answers)
+	compat.WriteAnswers(r.t, "aged.json", answers)
 
 	r.facts.Date = r.c.Now().UTC()
 	text, err := json.MarshalIndent(r.facts, "", " ")

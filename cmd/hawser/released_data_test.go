@@ -4,7 +4,7 @@
 package main
 
 import (
-	"encoding/json"
+	"encoding/binary"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,17 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
+	"github.com/hawserdb/hawser/snapshot"
 )
-
-// releasedAnswer records what a released binary printed for one command, run on that release's
-// recorded data.
-type releasedAnswer struct {
-	Command string `json:"command"`
-	// Archived is true if the command must print the same output on a cluster that was restored
-	// from the release's archive.
-	Archived bool `json:"archived"`
-	Printed  any  `json:"printed"`
-}
 
 // Claim: the data directory and the archive of a release open without loss. Method: a node on the
 // directory, and a cluster restored from the archive, print the same output as the released binary.
@@ -39,7 +30,7 @@ func TestReleased_Data(t *testing.T) {
 	if compat.Writing() {
 		recordData(t)
 	}
-	for _, file := range compat.Files(t, "answers.json") {
+	for _, file := range compat.FilesOfAll(t, "answers.json") {
 		compare := func(t *testing.T, c *hawsertest.Cluster, isRestored bool) {
 			t.Helper()
 			compareAnswers(t, c, file, isRestored)
@@ -48,6 +39,11 @@ func TestReleased_Data(t *testing.T) {
 		}
 		t.Run(compat.Commit(file)+"/directory", func(t *testing.T) {
 			dir := compat.Data(t, compat.Commit(file))
+			if compat.Commit(file) == "4d792ae" { // this recording is one node of three
+				old := dir
+				dir = filepath.Join(t.TempDir(), "recovered")
+				want(t, cmdutil.ExitOK, "", "cluster", "recover", old, "--into", dir, "--name", "n1", "--yes")
+			}
 			compare(t, hawsertest.StartCluster(t, 1, func(cfg *cluster.Config) { cfg.DataDir = dir }), false)
 		})
 		t.Run(compat.Commit(file)+"/archive", func(t *testing.T) {
@@ -58,49 +54,39 @@ func TestReleased_Data(t *testing.T) {
 	}
 }
 
+// Claim: a full archive and its increments restore completely, in every format that a release has
+// written. Method: a cluster restored from them prints the same output as the release did after its
+// last increment. tests/releases has the recorder.
+func TestReleased_Increments(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	aged.Exempt(t, "a full restore needs a new cluster")
+	formats := map[uint16]bool{}
+	for _, file := range compat.Files(t, "increments.tar.zst") {
+		t.Run(compat.Commit(file), func(t *testing.T) {
+			dir := compat.Unpack(t, file)
+			increments, err := filepath.Glob(filepath.Join(dir, "*.increment"))
+			if err != nil || len(increments) < 2 {
+				t.Fatalf("the recording has the increments %v: %v", increments, err)
+			}
+			formats[binary.BigEndian.Uint16(compat.Read(t, increments[0])[8:])] = true
+			c := startAtMaxLevel(t)
+			printed(t, c, "snapshot restore "+dir)
+			compareAnswers(t, c, filepath.Join(filepath.Dir(file), "increments.json"), true)
+		})
+	}
+	for _, format := range []uint16{snapshot.IncrementFormat, snapshot.TxnLogIncrementFormat, snapshot.FenceIncrementFormat} {
+		if !formats[format] {
+			t.Errorf("no recorded increment has format %d", format)
+		}
+	}
+}
+
 // compareAnswers checks that a cluster prints the answers in a recorded file.
 func compareAnswers(t *testing.T, c *hawsertest.Cluster, file string, isRestored bool) {
 	t.Helper()
-	answers := cmdtest.Decode[[]releasedAnswer](t, string(compat.Read(t, file)))
-	for _, a := range answers {
-		if isRestored && !a.Archived {
-			continue
-		}
-		if got := printed(t, c, a.Command); !containsReleased(got, a.Printed, isRestored) {
-			t.Errorf("hawser %s printed\n%v\nand the release printed\n%v", a.Command, got, a.Printed)
-		}
-	}
-}
-
-func writeAnswers(t *testing.T, name string, answers []releasedAnswer) {
-	t.Helper()
-	text, err := json.MarshalIndent(answers, "", " ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	compat.Write(t, name, append(text, '\n'))
-}
-
-// containsReleased reports whether the current JSON value contains everything in the JSON value that a release
-// printed. The current value may have more keys. If isRestored is true, the current value may lack
-// the one flag that archives do not preserve (see docs/reference/backup.md).
-func containsReleased(now, was any, isRestored bool) bool {
-	switch was := was.(type) {
-	case map[string]any:
-		now, ok := now.(map[string]any)
-		for key := range was {
-			ok = ok && (isRestored && key == "moved_messages" || containsReleased(now[key], was[key], isRestored))
-		}
-		return ok
-	case []any:
-		now, ok := now.([]any)
-		ok = ok && len(now) == len(was)
-		for i := range was {
-			ok = ok && containsReleased(now[i], was[i], isRestored)
-		}
-		return ok
-	}
-	return now == was
+	answers := cmdtest.Decode[[]compat.Answer](t, string(compat.Read(t, file)))
+	compat.CheckAnswers(t, answers, isRestored, func(line string) any { return printed(t, c, line) })
 }
 
 // printed runs a command line that must succeed, and returns its output: JSON values, or else text.
@@ -116,14 +102,7 @@ func decodePrinted(t *testing.T, line string, got cmdtest.Result) any {
 	if got.Code != cmdutil.ExitOK {
 		t.Fatalf("hawser %s: %+v", line, got)
 	}
-	values := []any{}
-	for dec := json.NewDecoder(strings.NewReader(got.Stdout)); dec.More(); {
-		values = append(values, nil)
-		if dec.Decode(&values[len(values)-1]) != nil {
-			return got.Stdout
-		}
-	}
-	return values
+	return compat.ParseOutput(got.Stdout)
 }
 
 func startAtMaxLevel(t *testing.T) *hawsertest.Cluster {
@@ -177,19 +156,19 @@ func recordData(t *testing.T) {
 	}
 	compat.Write(t, "archive.hawser", compat.Read(t, file))
 
-	var answers []releasedAnswer
+	var answers []compat.Answer
 	for _, line := range []string{
 		"state restore crew/a", "state restore crew/a --version 1", "state restore crew/a --version 4", "state restore crew/fork",
 		"state restore crew/Jörg", "state restore crew/a --namespace other", "state versions crew/a", "state versions crew/fork",
 		"message list crew/a", "effect list crew/a", "effect list crew/fork", "effect run crew/a paid -- false",
 		"cut show before", "retention show crew/",
 	} {
-		answers = append(answers, releasedAnswer{line, true, printed(t, c, line)})
+		answers = append(answers, compat.Answer{Command: line, Archived: true, Printed: printed(t, c, line)})
 	}
 	for _, line := range []string{"agent list --all-namespaces", "limits show --namespace other", "token list", "access list"} {
-		answers = append(answers, releasedAnswer{line, false, printed(t, c, line)})
+		answers = append(answers, compat.Answer{Command: line, Archived: false, Printed: printed(t, c, line)})
 	}
-	writeAnswers(t, "answers.json", answers)
+	compat.WriteAnswers(t, "answers.json", answers)
 	c.Kill(0)
 	compat.WriteData(t, c.Config(0).DataDir)
 }

@@ -212,9 +212,9 @@ func recordTransactionsAndCut(t *testing.T) {
 	pass("state save crew/planner", "ordered again")
 	pass("message send crew/clerk", "sent after the cut")
 
-	var answers []releasedAnswer
+	var answers []compat.Answer
 	note := func(line string, isArchived bool) {
-		answers = append(answers, releasedAnswer{line, isArchived, printed(t, c, line)})
+		answers = append(answers, compat.Answer{Command: line, Archived: isArchived, Printed: printed(t, c, line)})
 	}
 	for i, x := range releasedTxns {
 		if i == 3 {
@@ -233,7 +233,7 @@ func recordTransactionsAndCut(t *testing.T) {
 	for _, line := range []string{"cut show ordered", "message list crew/clerk", "message list crew/planner"} {
 		note(line, true)
 	}
-	writeAnswers(t, "transactions.json", answers)
+	compat.WriteAnswers(t, "transactions.json", answers)
 	printed(t, c, "snapshot save "+file+" --all-namespaces --force")
 	compat.Write(t, "transactions.hawser", compat.Read(t, file))
 	c.Kill(0)
