@@ -33,7 +33,6 @@ func TestSave_StoresADeltaWithASmallCache(t *testing.T) {
 func checkSmallCache(t *testing.T, limit int64, form string, isJoint bool, base []byte) {
 	t.Helper()
 	cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-	simtest.AwaitLevel(t, cluster.Client())
 	proxy, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, MaxCachedBytes: limit})
 	if err != nil {
 		t.Fatal(err)

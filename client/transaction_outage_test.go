@@ -33,7 +33,6 @@ func TestTransact_OutageWhileTheIDIsInUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		simtest.AwaitLevel(t, c)
 		if _, err := c.Agent("absent").Save(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}

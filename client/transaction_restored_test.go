@@ -37,7 +37,6 @@ func outdatedClient(t *testing.T, endpoint string) *client.Client {
 		Endpoints: []string{endpoint}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(backdate)},
 	}))
 	t.Cleanup(func() { _ = c.Close() })
-	simtest.AwaitLevel(t, c)
 	close(isRestored)
 	return c
 }

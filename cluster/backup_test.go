@@ -79,7 +79,6 @@ func TestBackup_Purge(t *testing.T) {
 		c := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Backup = cluster.Backup{To: place, Every: 3 * time.Second}
 		}))
-		simtest.AwaitLevel(t, c.Client())
 		purged, fork := c.Client().Agent("purged"), c.Client().Agent("fork")
 		state := strings.Repeat("what both know; ", 100)
 		for i := range 3 {

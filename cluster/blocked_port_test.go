@@ -64,7 +64,6 @@ func TestBlockedPort_VotersPeerPort(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		var filter portFilter
 		c := simtest.StartCluster(t, 3, simtest.InMemory, filter.configure)
-		simtest.AwaitLevel(t, c.Client())
 		c.Join()
 		voter := (c.Leader() + 1) % 3
 		filter.blocked.Store(c.Config(voter).PeerAddr)

@@ -79,7 +79,6 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		simtest.AwaitLevel(t, c.Client())
 		large := append([]byte(planted), noise(300<<10)...) // the state is large enough to be stored in a blob file
 		if _, err := c.Client().Agent("large").Save(t.Context(), large); err != nil {
 			t.Fatal(err)

@@ -32,7 +32,6 @@ func TestCluster_FailsOverQuickly(t *testing.T) {
 				c := simtest.StartCluster(t, 3, simtest.InMemory, func(cfg *cluster.Config) {
 					cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: time.Minute}
 				})
-				simtest.AwaitLevel(t, c.Client())
 				leader := c.Leader()
 				time.Sleep(time.Second)
 				elected := make(chan time.Duration)

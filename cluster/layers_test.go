@@ -26,7 +26,6 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // layerCallers is the number of concurrent callers in [BenchmarkSaveByLayer].
@@ -118,7 +117,6 @@ func saveCommand(agent string, state []byte, head uint64) *history.Save {
 func startLayers(b *testing.B) (c *hawsertest.Cluster, leader int) {
 	b.Helper()
 	c = hawsertest.StartCluster(b, 3)
-	simtest.AwaitLevel(b, c.Client())
 	return c, c.Leader()
 }
 

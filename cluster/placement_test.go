@@ -33,7 +33,6 @@ func startZones(t *testing.T, zones ...string) *hawsertest.Cluster {
 		c.Join()
 	}
 	c.Configure(0, func(cfg *cluster.Config) { *cfg = first })
-	simtest.AwaitLevel(t, c.Client())
 	return c
 }
 

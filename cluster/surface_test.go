@@ -111,7 +111,6 @@ func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 // A cluster without free space refuses to grow, with a clear error, and still reads and deletes.
 func TestNode_StorageFull(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
-	simtest.AwaitLevel(t, c.Client())
 	a := c.Client().Agent("a")
 	if _, err := a.Save(t.Context(), []byte("x")); err != nil {
 		t.Fatal(err)

@@ -25,7 +25,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/tag"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/record"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 const chatsPerUser = 20
@@ -67,7 +66,6 @@ func taggedChats(b *testing.B, agents int) *hawsertest.Cluster {
 	b.Helper()
 	const callers = 500
 	c, state := hawsertest.StartCluster(b, 1), []byte("{}")
-	simtest.AwaitLevel(b, c.Client())
 	content := record.EncodeKeyframe(state)
 	var group errgroup.Group
 	for first := range callers {

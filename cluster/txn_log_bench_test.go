@@ -16,7 +16,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/storage/engine"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/txn"
 )
 
@@ -27,7 +26,6 @@ func BenchmarkTxnLookup(b *testing.B) {
 	var nodes [len(sizes)]*hawsertest.Cluster
 	for i, entries := range sizes {
 		nodes[i] = hawsertest.StartCluster(b, 1)
-		simtest.AwaitLevel(b, nodes[i].Client())
 		nodes[i].Stop(0)
 		fillTxnLog(b, filepath.Join(nodes[i].Config(0).DataDir, "state"), entries)
 		nodes[i].Restart(0)

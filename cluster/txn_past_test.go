@@ -21,7 +21,6 @@ func TestTxnOf_RemembersFinishedTransactions(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1).Client()
-		simtest.AwaitLevel(t, c)
 		var last hawser.PreparedID
 		attend(t, c, "a", client.Participant{
 			Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) { last = req.Prepared; return nil, nil },

@@ -92,7 +92,6 @@ func TestTransact_Undone(t *testing.T) {
 func TestTxnLog_KeepsTheReasonOfATimeout(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c, ctx := simtest.StartCluster(t, 1, simtest.InMemory).Client(), t.Context()
-		simtest.AwaitLevel(t, c)
 		prefix := "x" + strings.Repeat("é", 200)
 		saveEach(t, c, prefix+"/ann")
 		timeOut := func() {

@@ -12,7 +12,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a deleted agent can be restored unchanged and used again, unless it was deleted
@@ -21,7 +20,6 @@ import (
 func TestUndelete(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
-	simtest.AwaitLevel(t, c)
 	ctx := t.Context()
 	a := c.Agent("a")
 	for i := range 70 { // save more versions than the cluster remembers for deduplicating retries

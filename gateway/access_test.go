@@ -191,7 +191,6 @@ func TestAccess_EveryRouteNeedsExactlyItsRole(t *testing.T) {
 	lowerRoles := map[string]string{"read": "none", "write": "read", "operate": "write", "admin": "operate"}
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		r := roleTrial{api: serve(t, c, 0)}
 		r.admin = r.token(`{"identity": "root", "admin": true}`)
 		r.call("PUT", "/v1/access/enforced", `{"enforced": true}`, r.admin).want(t, 204, "")

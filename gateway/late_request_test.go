@@ -18,7 +18,6 @@ import (
 func TestVotes_RetryAfterTheEnd(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a := serve(t, c, 0)
 		a.call("PUT", "/v1/state/alice", "100").want(t, 201, "")
 		deadline := time.Now().Add(time.Second).Format(time.RFC3339Nano)
@@ -59,7 +58,6 @@ func TestDelete_IfDeleted(t *testing.T) {
 func TestResolve_IfAttempt(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a := serve(t, c, 0)
 		const retry, done = `{"id":"pay","state":"retry","reason":"r"}`, `{"id":"pay","state":"done","reason":"r"}`
 		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")

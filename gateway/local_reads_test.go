@@ -38,7 +38,6 @@ func TestUndelete_AtADistantFollower(t *testing.T) {
 			cfg.Tuning.Ports = host
 			cfg.Tuning.Raft = consensus.Timeouts{Commit: 50 * time.Millisecond}
 		})
-		simtest.AwaitLevel(t, c.Client())
 		follower := c.Node((c.Leader() + 1) % c.Size())
 		s, err := gateway.New(gateway.Config{Endpoint: follower.ClientAddr(), Dial: follower.DialClient, Local: follower.LocalCalls()})
 		if err != nil {

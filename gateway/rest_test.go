@@ -150,7 +150,6 @@ func TestWaitingAndHistory(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, c, 0)
-		simtest.AwaitLevel(t, c.Client())
 		for _, name := range []string{"crew/buyer", "crew/mad", "crew/poet", "crew/well"} {
 			a.call("PUT", "/v1/state/"+name, "{}").want(t, 201, "")
 		}

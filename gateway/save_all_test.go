@@ -95,7 +95,6 @@ func TestSaveAll_RefusesUnusableDeltas(t *testing.T) {
 func TestSaveAll_DeltaIsOneRequest(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a := serve(t, c, 0)
 		base := strings.Repeat("a long history ", 1000)
 		a.call("PUT", "/v1/state/x", base).want(t, 201, "")

@@ -46,7 +46,6 @@ func (a *api) wantChunks(name string, n int, headers ...string) {
 func TestStreamAppends_AreIndependent(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a := serve(t, c, 0)
 		var claim held
 		a.call("PUT", "/v1/state/free", "1").want(t, 201, "")
@@ -94,7 +93,6 @@ func TestStreamAppends_AreIndependent(t *testing.T) {
 func TestStreamAppends_RejectASecondPartOfAWriter(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a := serve(t, c, 0)
 		a.call("PUT", "/v1/state/a", "1").want(t, 201, "")
 		a.call("PUT", "/v1/state/b", "1").want(t, 201, "")
@@ -115,7 +113,6 @@ func TestStreamAppends_ShareAnEntry(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const streams, rounds = 20, 10
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		leader, follower := serve(t, c, c.Leader()), serve(t, c, (c.Leader()+1)%3)
 		for i := range streams {
 			leader.call("PUT", fmt.Sprint("/v1/state/", i), "1").want(t, 201, "")

@@ -41,7 +41,6 @@ func TestErase_FailsWhileAgentsRemain(t *testing.T) {
 func TestUndelete_ReusedID(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a, run := serve(t, c, 0), layout.Runs+"/"+sampleID+"/1"
 		for _, name := range []string{run, sampleRecord} {
 			a.call("PUT", "/v1/state/"+name, "{}").want(t, 201, "")

@@ -108,7 +108,6 @@ func TestResolveTransaction(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, c, 0)
-		simtest.AwaitLevel(t, c.Client())
 		lease := a.lease("60000")
 		var h held
 		a.call("PUT", "/v1/state/alice", "100").want(t, 201, "")
@@ -151,7 +150,6 @@ func TestResolveTransaction(t *testing.T) {
 func TestVotes_AttemptsAndFailures(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a := serve(t, c, 0)
 		a.call("PUT", "/v1/state/alice", "100").want(t, 201, "")
 		decided := make(chan answer, 1)

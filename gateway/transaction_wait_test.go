@@ -16,7 +16,6 @@ import (
 func TestShowTransaction_WaitsForDecision(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a, reader := serve(t, c, 0), serve(t, c, 1)
 		a.call("PUT", "/v1/state/alice", "100").want(t, 201, "")
 		var h held
@@ -89,7 +88,6 @@ func TestShowTransaction_WaitsForDecision(t *testing.T) {
 func TestTransact_DecisionWait(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
-		simtest.AwaitLevel(t, c.Client())
 		a := serve(t, c, 0)
 		a.call("PUT", "/v1/state/alice", "100").want(t, 201, "")
 		var h held

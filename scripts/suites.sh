@@ -169,14 +169,14 @@ job_year() { # three nodes live through a year, and are restored from their back
 	"$GO" test -count=1 -v -timeout 20m ./tests/year -args -year.python="$PYTHON"
 }
 
-job_old-data() { # the directories and backups of every release's killed nodes; PROGRAMS names a folder that caches the programs
+job_old-data() { # the directories and backups of every release's killed nodes, and the floor; PROGRAMS names a folder that caches the programs
 	local programs recording commit
 	programs=$(realpath -m "${PROGRAMS:-${CACHE}hawser-releases}")
 	for recording in internal/testutil/compat/testdata/*/data.tar.zst; do
 		commit=$(basename "$(dirname "$recording")")
 		[ -x "$programs/hawser-$commit" ] || "$GO" build -C "$(tree_of "$temporary" "$commit")" -o "$programs/hawser-$commit" ./cmd/hawser
 	done
-	"$GO" test -count=1 -v -timeout "$TEST_TIMEOUT" -run '^TestKilledReleases$' ./tests/releases -args -releases.programs="$programs"
+	"$GO" test -count=1 -v -timeout "$TEST_TIMEOUT" -run '^Test(KilledReleases|Floor_.*)$' ./tests/releases -args -releases.programs="$programs"
 }
 
 job_network() { # the three clients with dead connections, slow connections and failing name servers (Linux, needs Node.js)

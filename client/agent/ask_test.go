@@ -77,7 +77,6 @@ func TestTurn_Ask(t *testing.T) {
 func TestTurn_AskImpact(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
 		library, _ := config("library")
 		start(t, c, library, echo)
 		researcher, _ := config("researcher")

@@ -49,7 +49,6 @@ func TestLog_NamesTheFailingCallback(t *testing.T) {
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = c.Close() })
-				simtest.AwaitLevel(t, c)
 				saveFirst(t, c, "chat/served", "running", "other")
 				cfg, _ := config("", longTTL, noGrace)
 				cfg.Participant = failingIn(callback)

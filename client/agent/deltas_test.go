@@ -45,7 +45,6 @@ func newChats(t *testing.T, agents, size int) *chats {
 	t.Helper()
 	f := &chats{t: t, cluster: simtest.StartCluster(t, 1, simtest.InMemory), modelReturns: make(chan struct{})}
 	f.reply = []string{"a reply"}
-	simtest.AwaitLevel(t, f.cluster.Client())
 	f.cfg = agent.Config[tally]{TTL: time.Minute, Logger: slog.New(slog.DiscardHandler), OnEvent: func(e agent.Event) {
 		if e.Kind == agent.Saved {
 			f.saved.Add(1)

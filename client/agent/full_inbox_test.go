@@ -71,7 +71,6 @@ func TestServe_WaitsForAConsumerUnderRun(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const senders = 12
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
-		simtest.AwaitLevel(t, c)
 		fillInbox(t, c, "consumer")
 		for i := range senders {
 			post(t, c, fmt.Sprint("chat/", i), "go")
@@ -135,7 +134,6 @@ func startHubFleet(t *testing.T, hub string, senders int) *hubFleet {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = f.client.Close() })
-	simtest.AwaitLevel(t, f.client)
 	var posting sync.WaitGroup
 	for i := range senders {
 		posting.Go(func() {

@@ -40,7 +40,6 @@ func withAccount(t *testing.T, test func(t *testing.T, a *account)) {
 		a.must(c, err)
 		t.Cleanup(func() { _ = c.Close() })
 		a.client, a.handle = c, c.Agent("bob")
-		simtest.AwaitLevel(t, c)
 		a.overwrite(100)
 		test(t, a)
 	})

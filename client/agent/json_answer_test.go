@@ -70,7 +70,6 @@ func TestAskJSON_Person(t *testing.T) {
 	type decision struct{ Approved bool }
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
 		if _, err := c.Agent("manager").Save(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
@@ -100,7 +99,6 @@ func TestAskJSON_Person(t *testing.T) {
 func TestAskJSON_UnusableAnswerOfAProgram(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
 		answerer, _ := config("answerer")
 		start(t, c, answerer, func(ctx context.Context, turn *agent.Turn[tally]) error {
 			q, err := turn.Message(ctx)

@@ -169,7 +169,6 @@ func TestRun_FleetRecoversUnderARateLimit(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const agents, maxCallsPerAgent = 300, 25
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, cluster.Client())
 		w := newWorker(t, cluster)
 		w.run(t, 0, agents)
 		w.await(t, agents)
@@ -199,7 +198,6 @@ func TestRun_ManyTakeovers(t *testing.T) {
 		t.Run(fmt.Sprint(agents), func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
 				cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-				simtest.AwaitLevel(t, cluster.Client())
 				owner, twin := newWorker(t, cluster), newWorker(t, cluster)
 				owner.run(t, 0, agents)
 				owner.await(t, agents)
@@ -230,7 +228,6 @@ func TestRun_LogsATakeoverAfterManyReleases(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const released = 100
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, cluster.Client())
 		owner, twin := newWorker(t, cluster), newWorker(t, cluster)
 		release := owner.run(t, 0, released)
 		owner.run(t, released, released+1)
@@ -252,7 +249,6 @@ func TestRun_LogsNoReleaseAfterATakeover(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const released = 200
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, cluster.Client())
 		crashed, deployed, twin := newWorker(t, cluster), newWorker(t, cluster), newWorker(t, cluster)
 		release := deployed.run(t, 0, released)
 		crashed.run(t, released, released+1)
@@ -312,7 +308,6 @@ func TestRunPool_LimitsSlowChecks(t *testing.T) {
 func TestRun_WarnsOfARefusedWait(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, cluster.Client())
 		if err := cluster.Client().Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Streams: 3}); err != nil {
 			t.Fatal(err)
 		}

@@ -63,7 +63,6 @@ func inMarket(t *testing.T, runner string, test func(t *testing.T, m *market)) {
 	simtest.Run(t, func(t *testing.T) {
 		m := &market{t: t, runner: runner, cluster: simtest.StartCluster(t, 1, simtest.InMemory), failures: make(chan error, 10)}
 		m.c = m.cluster.Client()
-		simtest.AwaitLevel(t, m.c)
 		m.deposit = func(credits int) error {
 			return onGoroutine(func() error {
 				_, err := client.TransactJSON(t.Context(), m.c, client.Txn{}, map[string]int{ada: credits})

@@ -21,7 +21,6 @@ func TestRunPool_SuggestsTheMissingRule(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const suggestion = "hawser access grant workers write pool/crew"
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		simtest.AwaitLevel(t, cluster.Client())
 		check := func(err error) {
 			t.Helper()
 			if err != nil {

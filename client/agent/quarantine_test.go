@@ -23,7 +23,6 @@ import (
 func TestQuarantine_InGrants(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
 		ctx := t.Context()
 		must := func(err error) {
 			t.Helper()

@@ -18,7 +18,6 @@ import (
 func TestRun_EmptyVersion(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		ctx, c := t.Context(), simtest.StartCluster(t, 1, simtest.InMemory).Client()
-		simtest.AwaitLevel(t, c)
 		check := func(_ any, err error) {
 			t.Helper()
 			if err != nil {

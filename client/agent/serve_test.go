@@ -226,7 +226,6 @@ func TestServe_Retries(t *testing.T) {
 func TestServe_RetriesWithJitter(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
 		var log logLines
 		service := agent.Service[tally]{Prefix: "chat", Config: agent.Config[tally]{Logger: log.logger()}}
 		for i := range 20 {

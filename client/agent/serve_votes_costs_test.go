@@ -50,7 +50,6 @@ func TestServe_CostsOfATransfer(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = c.Close() })
-		simtest.AwaitLevel(t, c)
 		for i := range 2 * callers * each {
 			saveFirst(t, c, fmt.Sprint("chat/", i))
 		}

@@ -71,7 +71,6 @@ func TestStream_Full(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
 				var isFull atomic.Bool
 				c := dialFullStream(t, simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0), &isFull)
-				simtest.AwaitLevel(t, c)
 				ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 				defer cancel()
 				cfg, _ := config("chat", func(cfg *agent.Config[tally]) { cfg.Every = 100 })

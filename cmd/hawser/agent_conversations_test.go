@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
@@ -50,7 +51,7 @@ func (o operator) createdNow() string {
 func TestConversations_InheritedAttribution(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	anna := o.serveThread(1, `{}, "attribution": ["owner=anna"]`, "--tag inherits")
 	bob := o.serveThread(2, `{}, "attribution": ["owner=bob"]`, "--tag inherits")
 	contested := o.serveThread(3, `{"owner": "bob"}, "attribution": ["owner=anna"]`, "--tag inherits --tag owner=bob")
@@ -94,7 +95,7 @@ func TestConversations_InheritedAttribution(t *testing.T) {
 func TestConversations_UndeleteOfAReusedID(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	id := o.serveThread(1, "{}", "")
 	record, graph := "server/threads/"+id, "langgraph/"+id
 	o.types(cmdutil.ExitOK, "old notes", "state save "+graph+asGraph)
@@ -128,7 +129,7 @@ func TestConversations_UndeleteOfAReusedID(t *testing.T) {
 func TestConversations_UndeleteOfTwoThreads(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	id := o.serveThread(1, "{}", "")
 	o.mustRun("agent delete server/threads/" + id)
 	o.serveThread(1, "{}, "+o.createdNow(), "")
@@ -145,7 +146,7 @@ func TestConversations_UndeleteOfTwoThreads(t *testing.T) {
 func TestConversations_UndeleteOfTwoThreadsInParts(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	unused, used, single := o.serveThread(1, "{}", ""), o.serveThread(2, "{}", ""), o.serveThread(3, "{}, "+o.createdNow(), "")
 	o.mustRun("agent delete server/threads/"+unused, "agent delete server/threads/"+used)
 	o.types(cmdutil.ExitOK, "{"+o.createdNow()+"}", "state save server/threads/"+unused)
@@ -169,7 +170,7 @@ func TestConversations_ErasureOfAReusedID(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
 	for _, step := range []string{"agent delete", "agent undelete --force"} {
-		o := operator{t, startAtMaxLevel(t)}
+		o := operator{t, hawsertest.StartCluster(t, 1)}
 		id := o.serveThread(1, `{"owner": "anna"}`, "")
 		record, graph := "server/threads/"+id, "langgraph/"+id
 		tag := "state save " + graph + asGraph + " --tag thread:" + id
@@ -191,7 +192,7 @@ func TestConversations_ErasureOfAReusedID(t *testing.T) {
 func TestConversations_UndeleteNamesMissingAgents(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	id := o.serveThread(1, "{}", "")
 	want := []string{"langgraph/" + id, "server/runs/" + id + "/1"}
 	o.mustRun("agent delete "+want[1], "state save server/threads/"+id, "agent delete server/threads/"+id)
@@ -207,7 +208,7 @@ func TestConversations_UndeleteNamesMissingAgents(t *testing.T) {
 func TestConversations_Restore(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, dir, file := operator{t, startAtMaxLevel(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
+	o, dir, file := operator{t, hawsertest.StartCluster(t, 1)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
 	o.mustRun("state save other", "backup now --backup-to "+dir)
 	id := o.serveThread(1, "{}", "")
 	record, finished := "server/threads/"+id, "server/runs/"+id+"/1"
@@ -236,7 +237,7 @@ func TestConversations_Restore(t *testing.T) {
 func TestConversations_FullNamespace(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	deleted, purged := o.serveThread(1, "{}", ""), o.serveThread(2, "{}", "--tag owner=anna")
 	cmdtest.NoError(t, o.Client().Agent("langgraph/"+deleted).Delete(t.Context()))
 	_, err := o.Client().Agent("langgraph/" + deleted).Claim(t.Context())

@@ -80,7 +80,7 @@ func (meanwhile slowYes) Read(b []byte) (int, error) {
 func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	const all = "crew crew/a crew/b crew/c crew/d crewman"
 	for name := range strings.FieldsSeq(all) {
 		o.types(cmdutil.ExitOK, "state", "state save "+name)
@@ -140,7 +140,7 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	for _, name := range []string{"crew", "crew/a", "crewman"} {
 		o.types(cmdutil.ExitOK, "of "+name, "state save "+name)
 	}
@@ -166,7 +166,7 @@ func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 func TestMessage_Drop(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	o.types(cmdutil.ExitOK, "{}", "state save books")
 	for _, text := range []string{"1 pound", "three pounds", "5 pounds"} {
 		o.types(cmdutil.ExitOK, text, "message send books --label kind=bill")
@@ -198,7 +198,7 @@ func TestMessage_Drop(t *testing.T) {
 // not with a conflict.
 func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	reader := filepath.Join(t.TempDir(), "reader")
 	o.types(cmdutil.ExitOK, "{}", "state save crew/a")
 	o.types(cmdutil.ExitOK, "", "token create reader --expires 1d --save-token "+reader)
@@ -211,7 +211,7 @@ func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
 // shell runs it.
 func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	const label = "subject=Rück\u00adfrage '$(echo ran)' "
 	o.types(cmdutil.ExitOK, "{}", "state save books")
 	o.run(strings.NewReader("hello"), "message", "send", "books", "--label", label)
@@ -227,7 +227,7 @@ func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 func TestUndelete_NamesTheLastDeletes(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	c := startAtMaxLevel(t)
+	c := hawsertest.StartCluster(t, 1)
 	agent := c.Client().Agent("a")
 	var saved []uint64
 	for i := range agentcmd.MaxDeletesShown + 2 {

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -24,7 +25,7 @@ import (
 func TestConversations_ErasureReadsHistories(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	const anna, bob = asGraph + " --tag owner=anna", asGraph + " --tag owner=bob"
 	want := []string{"server/assistants/shared"}
 	o.types(cmdutil.ExitOK, `{"attribution": ["owner=anna"]}`, "state save server/assistants/shared --tag inherits")
@@ -67,7 +68,7 @@ func TestConversations_ErasureReadsHistories(t *testing.T) {
 func TestConversations_RefusedUndeleteOnlyReads(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	var graph string
 	for range 2 {
 		graph = "langgraph/" + o.serveThread(1, "{}, "+o.createdNow(), "")
@@ -94,7 +95,7 @@ func TestConversations_RefusedUndeleteOnlyReads(t *testing.T) {
 func TestConversations_OwnedFork(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	id := o.serveThread(1, `{"owner": "anna"}`, "")
 	o.mustRun("state save langgraph/"+id+asGraph+" --tag thread:"+id, "agent fork langgraph/"+id+" tickets/1")
 	_, err := o.Client().Agent("tickets/1").Claim(t.Context(), client.TTL(5*time.Minute))
@@ -112,7 +113,7 @@ func TestConversations_OwnedFork(t *testing.T) {
 func TestConversations_RestoreSkipsAPart(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	o, file := operator{t, hawsertest.StartCluster(t, 1)}, filepath.Join(t.TempDir(), "a.hawser")
 	id := o.serveThread(1, "{}", "")
 	record, graph := "server/threads/"+id, "langgraph/"+id
 	then, err := o.Client().Agent("clock").Save(t.Context(), nil)
@@ -145,7 +146,7 @@ func TestConversations_RestoreSkipsAPart(t *testing.T) {
 func TestConversations_RestoreOfARun(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	o, file := operator{t, hawsertest.StartCluster(t, 1)}, filepath.Join(t.TempDir(), "a.hawser")
 	o.startRun("r1-ended")
 	o.startRun("r1")
 	o.startRun("r2")
@@ -169,7 +170,7 @@ func TestConversations_RestoreOfARun(t *testing.T) {
 func TestConversations_RemovalInAFullNamespace(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, mark := operator{t, startAtMaxLevel(t)}, client.Label("hawser.removal", "true")
+	o, mark := operator{t, hawsertest.StartCluster(t, 1)}, client.Label("hawser.removal", "true")
 	save := func(name string, size int, options ...client.SaveOption) error {
 		state := make([]byte, size)
 		_, _ = rand.Read(state)

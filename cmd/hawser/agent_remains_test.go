@@ -18,7 +18,6 @@ import (
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // startRun stores a run as the Workflow SDK does, and returns the names of its other agents in the order
@@ -58,7 +57,7 @@ func (o operator) startRun(id string) []string {
 func TestRemains_WorkflowRun(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	want := o.startRun("r1")
 	o.startRun("r10")
 	for range 2 {
@@ -82,7 +81,7 @@ func TestRemains_WorkflowRun(t *testing.T) {
 func TestRemains_OtherAdapters(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	o, file := operator{t, hawsertest.StartCluster(t, 1)}, filepath.Join(t.TempDir(), "a.hawser")
 	parts := map[string]string{"app/threads/1": "app/observations/thread:1", "app/p/s": "app/p/s/subagents/a"}
 	for _, name := range []string{
 		"app/threads/1", "app/observations/thread:1", "app/threads/2", "app/observations/thread:2", "app/p/s", "app/p/s/subagents/a",
@@ -135,7 +134,7 @@ func TestRemains_InBackups(t *testing.T) {
 func TestRemains_BesideAConversation(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	o, file := operator{t, hawsertest.StartCluster(t, 1)}, filepath.Join(t.TempDir(), "a.hawser")
 	for _, name := range []string{"a2a/anna/t1", "a2a/anna/t2", "adk/app/anna"} {
 		o.types(cmdutil.ExitOK, "{}", "state save "+name+" --content-type application/json")
 	}
@@ -170,7 +169,7 @@ func TestRemains_BesideAConversation(t *testing.T) {
 func TestRemains_WorkflowRunInBackups(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, dir, file := operator{t, startAtMaxLevel(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
+	o, dir, file := operator{t, hawsertest.StartCluster(t, 1)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
 	o.startRun("r10")
 	o.types(cmdutil.ExitOK, "", "backup now --backup-to "+dir)
 	o.startRun("r1")
@@ -188,6 +187,5 @@ func startWithBackups(t *testing.T) *hawsertest.Cluster {
 	t.Helper()
 	backup := cluster.Backup{To: backupstore.Directory(t.TempDir()), Every: time.Hour}
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Backup = backup }))
-	simtest.AwaitLevel(t, c.Client())
 	return c
 }

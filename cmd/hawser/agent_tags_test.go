@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
@@ -19,7 +20,7 @@ import (
 func TestAgents_EraseByTag(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	const anna, graph = " --tag user=anna,b", " --content-type " + thread.ContentType
 	for _, line := range []string{
 		"state save chat" + anna + graph, "state save chat/sub" + graph, "state save bob --tag user=anna", "state save moved" + anna,
@@ -64,7 +65,7 @@ func TestAgents_EraseByTag(t *testing.T) {
 func TestAgents_EraseSkipsNamesReusedInTheTrash(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, names := operator{t, startAtMaxLevel(t)}, []string{"plain", "thread", "late"}
+	o, names := operator{t, hawsertest.StartCluster(t, 1)}, []string{"plain", "thread", "late"}
 	const graph = " --content-type " + thread.ContentType
 	saveAndDelete := func(name, tag string) {
 		o.types(cmdutil.ExitOK, "state", "state save "+name+" --tag "+tag+graph)
@@ -91,7 +92,7 @@ func TestAgents_EraseSkipsNamesReusedInTheTrash(t *testing.T) {
 func TestAgents_RestoreKeepsTags(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	o, file := operator{t, hawsertest.StartCluster(t, 1)}, filepath.Join(t.TempDir(), "a.hawser")
 	o.types(cmdutil.ExitOK, "state", "state save a --tag x --order 4711")
 	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
 	o.types(cmdutil.ExitOK, "", "snapshot restore "+file+" --agent a --as b")

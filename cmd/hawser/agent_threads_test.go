@@ -19,7 +19,6 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // serveThread stores thread n as the LangGraph server does, and returns its id. flags apply to its record.
@@ -53,7 +52,6 @@ func TestThreads_EraseByTag(t *testing.T) {
 	o := operator{t, hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Backup = cluster.Backup{To: backupstore.Directory(dir), Every: time.Hour}
 	}))}
-	simtest.AwaitLevel(t, o.Client())
 	var erased, kept []string
 	for i, tags := range []string{"--tag owner=jörg", "--tag 5e884898da28", "--tag overflow", "--tag stateless"} {
 		for j, owner := range []string{"jörg", "jo\u0308rg"} {
@@ -92,7 +90,7 @@ func TestThreads_EraseByTag(t *testing.T) {
 func TestThreads_PartialPurge(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	live, deleted := o.serveThread(1, "{}", ""), o.serveThread(2, "{}", "")
 	o.types(cmdutil.ExitOK, "", "agent delete server/threads/"+deleted)
 	o.types(cmdutil.ExitConflict, "", "agent delete --purge server/runs/"+live+"/1", "server/threads/"+live)
@@ -111,7 +109,7 @@ func TestThreads_PartialPurge(t *testing.T) {
 func TestThreads_RestoreAndRollback(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	o, file := operator{t, hawsertest.StartCluster(t, 1)}, filepath.Join(t.TempDir(), "a.hawser")
 	id := o.serveThread(1, "{}", "--tag status:interrupted")
 	record := "server/threads/" + id
 	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
@@ -136,7 +134,7 @@ func TestThreads_RestoreAndRollback(t *testing.T) {
 func TestThreads_SnapshotPurge(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, dir, file := operator{t, startAtMaxLevel(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
+	o, dir, file := operator{t, hawsertest.StartCluster(t, 1)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
 	kept := o.serveThread(1, "{}", "")
 	o.types(cmdutil.ExitOK, "", "backup now --backup-to "+dir)
 	id, graph := o.serveThread(2, "{}", ""), " --content-type "+thread.ContentType

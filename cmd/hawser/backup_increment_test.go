@@ -35,7 +35,7 @@ type manualChain struct {
 
 func newManualChain(t *testing.T) *manualChain {
 	t.Helper()
-	c := &manualChain{t: t, cluster: startAtMaxLevel(t), dir: t.TempDir()}
+	c := &manualChain{t: t, cluster: hawsertest.StartCluster(t, 1), dir: t.TempDir()}
 	key := filepath.Join(t.TempDir(), "key")
 	c.run("secret", "generate", "-f", key)
 	c.env = map[string]string{"HAWSER_BACKUP_TO": c.dir, "HAWSER_ENDPOINTS": c.cluster.Endpoint(0), "HAWSER_ENCRYPTION_KEY_FILE": key}
@@ -64,7 +64,7 @@ func newManualChain(t *testing.T) *manualChain {
 func (c *manualChain) useNewCluster() {
 	c.t.Helper()
 	aged.Exempt(c.t, "a full restore needs a new cluster")
-	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(c.t).Endpoint(0)
+	c.env["HAWSER_ENDPOINTS"] = hawsertest.StartCluster(c.t, 1).Endpoint(0)
 }
 
 // run runs a command that must succeed, and returns its output.
@@ -282,7 +282,7 @@ func TestIncrements_AmbiguousChoice(t *testing.T) {
 	c := newManualChain(t)
 	c.fails([]string{"snapshot", "restore", c.dir, "--agent", "crew/a", "--until", ""}, "must not be empty")
 	aged.Exempt(t, "the second cluster's first archive must be empty")
-	second := startAtMaxLevel(t)
+	second := hawsertest.StartCluster(t, 1)
 	c.env["HAWSER_ENDPOINTS"] = second.Endpoint(0)
 	c.run("backup", "now")
 	c.run("snapshot", "verify", c.dir)

@@ -20,7 +20,6 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a manual backup is listed with the scheduled backups, and is a valid archive.
@@ -53,7 +52,7 @@ func TestBackup_NowAndList(t *testing.T) {
 // Claim: an archive with an expiry policy passes verification.
 func TestBackup_PolicyOfALaterLevel(t *testing.T) {
 	t.Parallel()
-	env := map[string]string{"HAWSER_ENDPOINTS": startAtMaxLevel(t).Endpoint(0)}
+	env := map[string]string{"HAWSER_ENDPOINTS": hawsertest.StartCluster(t, 1).Endpoint(0)}
 	file := filepath.Join(t.TempDir(), "all.hawser")
 	for _, line := range [][]string{
 		{"retention", "set", "kept/", "--keep-all", "--expire-after", "7d"}, {"snapshot", "save", file, "--all-namespaces"}, {"snapshot", "verify", file},
@@ -72,7 +71,6 @@ func TestBackup_Purged(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Backup = cluster.Backup{To: place, Every: 6 * time.Hour, Keep: 30 * 24 * time.Hour}
 	}))
-	simtest.AwaitLevel(t, c.Client())
 	env := map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0)}
 	for name, args := range map[string][]string{"kept": nil, "purged": {"--purge"}} {
 		if _, err := c.Client().Agent(name).Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {

@@ -19,7 +19,6 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: the effect commands show open effects, resolve an unknown outcome with a reason, and
@@ -65,7 +64,6 @@ func TestProcesses_Effects(t *testing.T) {
 	f.Want(t, 3, "", "effect", "show", "buyer", "nothing")
 	f.Want(t, 3, "", "effect", "show", "buyer", "mail", "-f", "-")
 	f.Want(t, 0, "", "effect", "resolve", "buyer", "mail", "--failed", "no such address")
-	simtest.AwaitLevel(t, c)
 	f.Want(t, 2, "", "effect", "resolve", "buyer", "ticket", "--retry", "--reason", "r", "--attempt", "0")
 	f.Want(t, 1, "", "effect", "resolve", "buyer", "ticket", "--retry", "--reason", "r", "--attempt", "2")
 	f.Want(t, 0, "", "effect", "resolve", "buyer", "ticket", "--retry", "--reason", "the desk never saw it", "--attempt", "1")

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/erasure"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -21,7 +22,7 @@ import (
 func TestErasure_ReadsOnlyItsHooks(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	for _, id := range []string{"own", "live", "released"} {
 		o.types(cmdutil.ExitOK, `{"runId":"`+id+`","hookId":"h"}`, fmt.Sprintf("state save app/hooks/%s --tag kind=workflow-hook --tag run=%[1]s", id))
 	}
@@ -44,7 +45,7 @@ func TestErasure_ReadsOnlyItsHooks(t *testing.T) {
 func TestErasure_NamesUnreadHooks(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, dir := operator{t, startAtMaxLevel(t)}, t.TempDir()
+	o, dir := operator{t, hawsertest.StartCluster(t, 1)}, t.TempDir()
 	var token strings.Builder
 	for i := range 4000 {
 		fmt.Fprint(&token, i*i)

@@ -36,7 +36,7 @@ func TestErasure_NamesUntaggedAgents(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
 	r := rand.New(rand.NewPCG(testutil.Seed(t), 0))
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	var wants []untagged
 	for i := range 6 {
 		wants = append(wants, o.storeDossier(fmt.Sprint("p", i), generateDossier(r, i)))
@@ -96,7 +96,7 @@ func (o operator) storeDossier(id string, d dossier) (want untagged) {
 func TestErasure_ByNameOrPrefixNamesRecipients(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	byPrefix := func(name string) ([]string, string) {
 		return o.reportOf(o.run(nil, "agent", "delete", "--purge", "--yes", "-o", "json", "--prefix", name))
 	}
@@ -120,7 +120,7 @@ func TestErasure_ByNameOrPrefixNamesRecipients(t *testing.T) {
 func TestErasure_ReachesAgentsThatMessagesHaveTagged(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	o.types(cmdutil.ExitUsage, "hello", "message send chat --tag user=anna", "--tag needs --create")
 	o.types(cmdutil.ExitOK, "hello", "message send chat --create --tag user=anna")
 	o.types(cmdutil.ExitOK, "state", "state save chat")
@@ -149,7 +149,7 @@ func TestErasure_ReachesAgentsThatMessagesHaveTagged(t *testing.T) {
 func TestRollback_ReportsRemovedTags(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, archive := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "archive")
+	o, archive := operator{t, hawsertest.StartCluster(t, 1)}, filepath.Join(t.TempDir(), "archive")
 	o.types(cmdutil.ExitOK, "open", "state save ticket --tag open --tag user=anna")
 	o.types(cmdutil.ExitOK, "", "cut create before ticket")
 	o.types(cmdutil.ExitOK, "", "snapshot save "+archive)

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
@@ -102,7 +103,7 @@ func (s *forceScene) wantState(name, want string) {
 func TestForce_AfterASlowAnswer(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	c := startAtMaxLevel(t)
+	c := hawsertest.StartCluster(t, 1)
 	scenes := 0
 	newScene := func(t *testing.T, options ...client.SaveOption) *forceScene {
 		t.Helper()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -18,7 +19,7 @@ import (
 // literal in --label. The command that resends a dropped message keeps a key that contains "=".
 func TestLabels_AcceptEveryCharacter(t *testing.T) {
 	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
+	o := operator{t, hawsertest.StartCluster(t, 1)}
 	pairs := [][2]string{{"a=b", "c"}, {"a", "b=c"}, {"a%3Db", "c"}, {"a", "100%"}, {"a=%", "%3D"}, {" ä=+, ", " c+d, e=f "}}
 	for _, pair := range pairs {
 		label := cmdutil.LabelArguments(pair[0], pair[1])

@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 )
 
 // Claim: a literal name takes precedence over a full name, a live command never changes its namespace, and a
 // delete takes its name literally.
 func TestFullNames_KeepLiteralMeaning(t *testing.T) {
 	t.Parallel()
-	env := map[string]string{"HAWSER_ENDPOINTS": startAtMaxLevel(t).Endpoint(0), "HAWSER_TIMEOUT": "1m"}
+	env := map[string]string{"HAWSER_ENDPOINTS": hawsertest.StartCluster(t, 1).Endpoint(0), "HAWSER_TIMEOUT": "1m"}
 	file := filepath.Join(t.TempDir(), "all.hawser")
 	for _, c := range []struct {
 		line, stdin, output string

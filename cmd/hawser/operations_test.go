@@ -177,7 +177,6 @@ func withScene(t *testing.T, f func(*scene)) {
 func (s *scene) newCluster() {
 	c := simtest.StartCluster(s.t, 1, simtest.InMemory)
 	s.endpoint, s.conn = c.Endpoint(0), c.Client()
-	simtest.AwaitLevel(s.t, s.conn)
 }
 
 func (s *scene) agent() *client.Agent { return s.conn.Agent(s.name) }

@@ -61,7 +61,6 @@ func TestOperator_Unchanged(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "4s")
-	f.AwaitLevel(t)
 	archiveChanges(t, f, place, 4)
 	cmdtest.Await(t, "three archives are left, and the newest is too old", func() bool {
 		all := archivesIn(t, place)
@@ -148,7 +147,6 @@ func TestOperator_AccessInArchives(t *testing.T) {
 		return f.Want(t, code, "state", append(args, "--token-file", file(who))...)
 	}
 	old := cmdtest.StartCluster(t, 1)
-	old.AwaitLevel(t)
 	for who, role := range map[string][]string{"alice": {"admin"}, "bob": {"operate", "--everywhere"}, "ci": {"write", "crew"}} {
 		old.Want(t, cmdutil.ExitOK, "", "token", "create", who, "--expires", "1d", "--save-token", file(who))
 		old.Want(t, cmdutil.ExitOK, "", append([]string{"access", "grant", who}, role...)...)
@@ -175,7 +173,6 @@ func TestOperator_AccessInArchives(t *testing.T) {
 	}
 
 	next := cmdtest.StartCluster(t, 1)
-	next.AwaitLevel(t)
 	next.Want(t, cmdutil.ExitOK, "", "token", "create", "admin", "--save-token", file("admin"))
 	next.Want(t, cmdutil.ExitOK, "", "access", "grant", "admin", "admin")
 	if got := next.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.Stderr, "would enable access control") {

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -43,7 +44,7 @@ type readingWorld struct {
 
 func newReadingWorld(t *testing.T) *readingWorld {
 	t.Helper()
-	endpoint := startAtMaxLevel(t).Endpoint(0)
+	endpoint := hawsertest.StartCluster(t, 1).Endpoint(0)
 	w := &readingWorld{
 		t: t, random: rand.New(rand.NewPCG(testutil.Seed(t), 0)), conns: map[string]*client.Client{},
 		env:    map[string]string{"HAWSER_ENDPOINTS": endpoint, "HAWSER_TIMEOUT": "1m"},

@@ -101,7 +101,6 @@ func recordAged(t *testing.T) {
 	t.Helper()
 	dataDir := filepath.Join(t.TempDir(), "data")
 	c := startNodeAt(t, time.Date(2025, time.January, 1, 12, 0, 0, 0, time.UTC), *releasedProgram, dataDir)
-	c.AwaitLevel(t)
 	r := &agedRecorder{t: t, c: c, db: c.Dial(t, "recorder")}
 	r.run("retention set --keep-last 3")
 	r.run("txn log set --keep 36500d")

@@ -74,7 +74,7 @@ func TestReleased_Aged(t *testing.T) {
 			facts.expectContinued(t, c.Client())
 		})
 		t.Run(compat.Commit(file)+"/archive", func(t *testing.T) {
-			c := startAtMaxLevel(t)
+			c := hawsertest.StartCluster(t, 1)
 			printed(t, c, "snapshot restore "+stem+".hawser")
 			compareAnswers(t, c, file, true)
 			_, err := c.Client().Agent("after/plain").Show(t.Context()) // the client learns of the new generation

@@ -17,7 +17,6 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -47,7 +46,7 @@ func TestReleased_Data(t *testing.T) {
 			compare(t, hawsertest.StartCluster(t, 1, func(cfg *cluster.Config) { cfg.DataDir = dir }), false)
 		})
 		t.Run(compat.Commit(file)+"/archive", func(t *testing.T) {
-			c := startAtMaxLevel(t)
+			c := hawsertest.StartCluster(t, 1)
 			printed(t, c, "snapshot restore "+filepath.Join(filepath.Dir(file), "archive.hawser"))
 			compare(t, c, true)
 		})
@@ -70,7 +69,7 @@ func TestReleased_Increments(t *testing.T) {
 				t.Fatalf("the recording has the increments %v: %v", increments, err)
 			}
 			formats[binary.BigEndian.Uint16(compat.Read(t, increments[0])[8:])] = true
-			c := startAtMaxLevel(t)
+			c := hawsertest.StartCluster(t, 1)
 			printed(t, c, "snapshot restore "+dir)
 			compareAnswers(t, c, filepath.Join(filepath.Dir(file), "increments.json"), true)
 		})
@@ -105,19 +104,12 @@ func decodePrinted(t *testing.T, line string, got cmdtest.Result) any {
 	return compat.ParseOutput(got.Stdout)
 }
 
-func startAtMaxLevel(t *testing.T) *hawsertest.Cluster {
-	t.Helper()
-	c := hawsertest.StartCluster(t, 1)
-	simtest.AwaitLevel(t, c.Client())
-	return c
-}
-
 // recordData fills a node with data, and records its archive, its command outputs and its data
 // directory. The node is restarted halfway and killed at the end, so that both the storage engine
 // and the log contain data.
 func recordData(t *testing.T) {
 	t.Helper()
-	c, file := startAtMaxLevel(t), filepath.Join(t.TempDir(), "file")
+	c, file := hawsertest.StartCluster(t, 1), filepath.Join(t.TempDir(), "file")
 	state := strings.Repeat("A hawser is a heavy rope. ", 12)
 	for line := range strings.Lines(`state save crew/a -f FILE --label step=1 --content-type text/plain
 		state save crew/a -f FILE --label step=2

@@ -69,7 +69,7 @@ func TestReleased_TransactionsAndCut(t *testing.T) {
 			check(t, hawsertest.StartCluster(t, 1, func(cfg *cluster.Config) { cfg.DataDir = dir }), false)
 		})
 		t.Run(compat.Commit(file)+"/archive", func(t *testing.T) {
-			c := startAtMaxLevel(t)
+			c := hawsertest.StartCluster(t, 1)
 			printed(t, c, "snapshot restore "+stem+".hawser")
 			if _, err := c.Client().Agent("crew/clerk").Show(t.Context()); err != nil { // the client learns of the new generation
 				t.Fatal(err)
@@ -195,7 +195,7 @@ func (x releasedTxn) record(t *testing.T, c *hawsertest.Cluster) {
 // transactions.
 func recordTransactionsAndCut(t *testing.T) {
 	t.Helper()
-	c, file := startAtMaxLevel(t), filepath.Join(t.TempDir(), "file")
+	c, file := hawsertest.StartCluster(t, 1), filepath.Join(t.TempDir(), "file")
 	pass := func(line, content string) {
 		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 			t.Fatal(err)

@@ -30,7 +30,6 @@ import (
 func TestRetention_DryRunUsesThePresentTime(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		nodes := simtest.StartCluster(t, 3)
-		simtest.AwaitLevel(t, nodes.Client())
 		_, err := nodes.Client().Agent("t").Save(t.Context(), []byte("state"))
 		cmdtest.NoError(t, err)
 		time.Sleep(20 * time.Second)
@@ -53,7 +52,6 @@ func TestRetention_DryRunInPages(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const agents = 2100
 		c := simtest.StartCluster(t, 1).Client()
-		simtest.AwaitLevel(t, c)
 		save := func(name string, times int) error {
 			a := c.Agent(name)
 			for range times {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
@@ -27,7 +28,7 @@ import (
 // and for a chain of increments.
 func TestSnapshot_QueriesEqualLive(t *testing.T) {
 	t.Parallel()
-	nodes := startAtMaxLevel(t)
+	nodes := hawsertest.StartCluster(t, 1)
 	conn, backups, file := nodes.Client(), t.TempDir(), filepath.Join(t.TempDir(), "all.hawser")
 	run := func(line string, more ...string) string {
 		t.Helper()

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -65,7 +66,7 @@ func TestSnapshot_ReadsStdinAndGzip(t *testing.T) {
 func TestSnapshotRestore_FromStdin(t *testing.T) {
 	t.Parallel()
 	aged.Exempt(t, "a full restore needs an empty cluster")
-	env := map[string]string{"HAWSER_ENDPOINTS": startAtMaxLevel(t).Endpoint(0), "HAWSER_TIMEOUT": "1m"}
+	env := map[string]string{"HAWSER_ENDPOINTS": hawsertest.StartCluster(t, 1).Endpoint(0), "HAWSER_TIMEOUT": "1m"}
 	for _, c := range []struct{ flags, agent string }{{"", "crew/writer"}, {"--agent crew/writer --as copy", "copy"}} {
 		restored := commandReading(t, gzipped(t, crewArchive(t)), env, strings.Fields("snapshot restore - "+c.flags)...)
 		if got := command(t, env, "state", "get", c.agent).Stdout; got != "a draft" {

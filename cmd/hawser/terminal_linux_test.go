@@ -103,7 +103,7 @@ func TestTerminal_StderrIsRecorded(t *testing.T) {
 func TestTerminal_AsksBeforeWorkReopens(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	c := startAtMaxLevel(t)
+	c := hawsertest.StartCluster(t, 1)
 	at := []string{"--endpoints", c.Endpoint(0), "--timeout", "1m"}
 	agent, file := c.Client().Agent("a"), filepath.Join(t.TempDir(), "archive")
 	first := sure(agent.Save(t.Context(), []byte("open")))

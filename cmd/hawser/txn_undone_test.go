@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -24,7 +25,7 @@ import (
 func TestTxnUndone_Commands(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	c, ctx := startAtMaxLevel(t), t.Context()
+	c, ctx := hawsertest.StartCluster(t, 1), t.Context()
 	run := func(line string, succeeds bool, wants ...string) string {
 		t.Helper()
 		got := command(t, nil, append(strings.Fields(line), "--endpoints", c.Endpoint(0))...)

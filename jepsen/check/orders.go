@@ -17,8 +17,7 @@ import (
 //   - Every successful call returns that commit, and all but one are marked as repeated.
 //   - A call that follows a commit is not aborted, and a call that follows an abort makes a new attempt.
 //   - Only calls with different amounts cause a mismatch.
-//   - A cluster without a transaction log refuses the option, and names the feature level as the reason.
-//     It no longer refuses after a transaction has begun with a log.
+//   - No call is refused as invalid, and every decision has an attempt.
 func Orders(ops []history.Op, ledgers []Ledger) Verdict {
 	v := Verdict{Name: "orders commit at most once"}
 	ops = ordersIn(ops)
@@ -32,9 +31,8 @@ func Orders(ops []history.Op, ledgers []Ledger) Verdict {
 	for _, l := range withStates(ledgers) {
 		v.checkPayments(l, ops, calls)
 	}
-	v.checkLevel(ops)
-	v.note(fmt.Sprintf("%d calls returned an earlier commit, and %d were refused below feature level 7",
-		countOps(ops, func(op history.Op) bool { return op.Repeated }), countOps(ops, isBelowLevel)))
+	v.checkAnswers(ops)
+	v.note(fmt.Sprintf("%d calls returned an earlier commit", countOps(ops, func(op history.Op) bool { return op.Repeated })))
 	return v
 }
 
@@ -99,22 +97,14 @@ func (v *Verdict) checkPayments(l Ledger, ops []history.Op, calls map[string][]h
 	}
 }
 
-func isBelowLevel(op history.Op) bool {
-	return op.Once && op.Code == hawser.CodeUnimplemented && op.Reason == string(hawser.ReasonFeatureLevel)
-}
-
-// checkLevel checks the answers during an upgrade. A decision has an attempt from feature level 7 on.
-func (v *Verdict) checkLevel(ops []history.Op) {
+// checkAnswers checks that every node has understood the calls.
+func (v *Verdict) checkAnswers(ops []history.Op) {
 	for _, op := range ops {
 		switch {
-		case isBelowLevel(op):
-			if slices.ContainsFunc(ops, func(before history.Op) bool { return before.Number != 0 && before.Return < op.Call }) {
-				v.add("the option was refused after the upgrade: %s", describe(op))
-			}
 		case op.Code == hawser.CodeInvalid || op.Code == hawser.CodeUnimplemented:
-			v.add("the refusal does not name the feature level: %s", describe(op))
+			v.add("a valid call was refused: %s", describe(op))
 		case op.Once && op.Revision != 0 && op.Number == 0:
-			v.add("a cluster without a transaction log accepted the option: %s", describe(op))
+			v.add("a decision has no attempt: %s", describe(op))
 		}
 	}
 }

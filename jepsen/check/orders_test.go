@@ -15,10 +15,10 @@ import (
 // These are the indexes of the operations in paidOrder.
 const refusedCall, abortedCall, firstCall, repeatedCall, ownerSave = 0, 1, 2, 3, 4
 
-// paidOrder returns a correct run, in which an order is refused before an upgrade, aborted, paid, and repeated.
+// paidOrder returns a correct run, in which an order is refused during an outage, aborted, paid, and repeated.
 func paidOrder() ([]history.Op, Ledger) {
 	ops := []history.Op{
-		refusedCall:  {Call: 1, Return: 2, Outcome: history.Failed, Code: hawser.CodeUnimplemented, Reason: string(hawser.ReasonFeatureLevel)},
+		refusedCall:  {Call: 1, Return: 2, Outcome: history.Failed, Code: hawser.CodeUnavailable},
 		abortedCall:  {Call: 3, Return: 4, Outcome: history.Failed, Code: hawser.CodeTxnAborted, Number: 3, Revision: 4},
 		firstCall:    {Call: 5, Return: 6, Outcome: history.OK, Number: 5, Revision: 6},
 		repeatedCall: {Call: 7, Return: 8, Outcome: history.OK, Number: 5, Revision: 6, Repeated: true},
@@ -60,9 +60,8 @@ func TestOrders(t *testing.T) {
 		"ignores the commit":         func(ops []history.Op, _ *Ledger) { ops[abortedCall].Call, ops[abortedCall].Return = 9, 10 },
 		"made no new attempt":        func(ops []history.Op, _ *Ledger) { ops[refusedCall].Revision = 4 },
 		"no call had another amount": func(ops []history.Op, _ *Ledger) { ops[refusedCall].Code = hawser.CodeRequestMismatch },
-		"does not name the feature":  func(ops []history.Op, _ *Ledger) { ops[refusedCall].Code = hawser.CodeInvalid },
-		"refused after the upgrade":  func(ops []history.Op, _ *Ledger) { ops[refusedCall].Call = 5 },
-		"accepted the option":        func(ops []history.Op, _ *Ledger) { ops[abortedCall].Number = 0 },
+		"a valid call was refused":   func(ops []history.Op, _ *Ledger) { ops[refusedCall].Code = hawser.CodeInvalid },
+		"has no attempt":             func(ops []history.Op, _ *Ledger) { ops[abortedCall].Number = 0 },
 		"does not match the entry":   func(_ []history.Op, l *Ledger) { l.Postings[2].Txn = "" },
 		"no entry for the version":   func(_ []history.Op, l *Ledger) { l.Log = l.Log[:1] },
 		"lacks a decision":           func(_ []history.Op, l *Ledger) { l.Log = nil },

@@ -114,21 +114,5 @@ func (t *Runner) createNewcomers(ctx context.Context) {
 		return
 	}
 	defer func() { _ = conn.Close() }()
-	if t.IsUpgrade && t.Site.Floor != 0 {
-		awaitLevel(ctx, conn, newNamesLevel)
-	}
 	workload.CreateNewcomers(ctx, t.Recorder, conn)
-}
-
-// newNamesLevel is the feature level from which a floor does not count as a new name's past.
-const newNamesLevel = 8
-
-// awaitLevel waits until the cluster has reached a feature level, or ctx is done.
-func awaitLevel(ctx context.Context, conn *client.Client, level uint32) {
-	for async.Sleep(ctx, time.Second) {
-		status, err := conn.Cluster().Status(ctx)
-		if err == nil && status.FeatureLevel >= level {
-			return
-		}
-	}
 }

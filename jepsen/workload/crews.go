@@ -25,8 +25,6 @@ const (
 	// minAnswerWait is short, so that many questions stay open from one owner to the next. The longer
 	// waits let a busy machine make progress.
 	minAnswerWait = 70 * time.Millisecond
-	// keepsMessagesFrom is the feature level from which cuts keep messages.
-	keepsMessagesFrom = 7
 )
 
 // Name implements Workload.
@@ -56,10 +54,8 @@ func (c *Crews) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 		case dice < 78:
 			c.handle(call, id, conn.Agent(crew+"/clerk"))
 		case dice < 88:
-			if status, err := conn.Cluster().Status(call); err == nil && status.FeatureLevel >= keepsMessagesFrom {
-				_ = conn.DeleteCut(call, cut)
-				_, _ = conn.Cut(call, cut, client.CutPrefix(crew))
-			}
+			_ = conn.DeleteCut(call, cut)
+			_, _ = conn.Cut(call, cut, client.CutPrefix(crew))
 		default:
 			_, _ = conn.RollbackTo(call, cut)
 		}

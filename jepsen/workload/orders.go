@@ -37,9 +37,6 @@ const (
 	orderInterval = 300 * time.Millisecond
 	// orderTime is the shortest timeout of a payment.
 	orderTime = time.Second
-	// plainPayments is the number of payments without Once that follow a refusal of that option. They keep
-	// money moving during an upgrade.
-	plainPayments = 10
 )
 
 // Name implements Workload.
@@ -81,12 +78,7 @@ func (o *Orders) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 		})
 	}
 	for ; ctx.Err() == nil; pause(ctx, rng, 60*time.Millisecond) {
-		if o.pay(ctx, id, conn, rng.IntN(5) > 0, rng) != hawser.CodeUnimplemented {
-			continue
-		}
-		for i := 0; i < plainPayments && ctx.Err() == nil; i++ {
-			o.pay(ctx, id, conn, false, rng)
-		}
+		o.pay(ctx, id, conn, rng.IntN(5) > 0, rng)
 	}
 }
 
@@ -120,9 +112,9 @@ func (o *Orders) payment(order int, once bool, rng *rand.Rand) (txn client.Txn, 
 	return txn, amount
 }
 
-// pay makes one call for an order, records the result, and returns its code. Some coordinators die at a
+// pay makes one call for an order, and records the result. Some coordinators die at a
 // random moment, or between the last vote and their decision.
-func (o *Orders) pay(ctx context.Context, id int, conn *client.Client, once bool, rng *rand.Rand) hawser.Code {
+func (o *Orders) pay(ctx context.Context, id int, conn *client.Client, once bool, rng *rand.Rand) {
 	lifetime := callTime
 	if rng.IntN(4) == 0 {
 		lifetime = time.Duration(rng.Int64N(int64(50 * time.Millisecond)))
@@ -150,7 +142,6 @@ func (o *Orders) pay(ctx context.Context, id int, conn *client.Client, once bool
 	if info.State.Decided() {
 		op.Revision, op.Number, op.Repeated = uint64(info.Revision), info.Attempt, info.Repeated
 	}
-	return op.Code
 }
 
 // Check implements Workload.

@@ -49,9 +49,6 @@ func (o *Orders) listLedger(ctx context.Context, node *client.Client, at hawser.
 		}
 	}
 	for entry, err := range node.TxnLog(ctx, client.TxnFilter{}, client.MinRevision(at)) {
-		if hawser.ReasonOf(err) == hawser.ReasonFeatureLevel {
-			break // the run ended before its upgrade; the checker reports any decision that needs an entry
-		}
 		if err != nil {
 			return l, err
 		}

@@ -42,7 +42,6 @@ func TestWorkloads(t *testing.T) {
 func checkWorkloads(t *testing.T) {
 	t.Helper()
 	cluster := simtest.StartCluster(t, 3, simtest.InMemory)
-	simtest.AwaitLevel(t, cluster.Client())
 	recorder, err := history.Create(filepath.Join(t.TempDir(), "history.jsonl"))
 	if err != nil {
 		t.Fatal(err)

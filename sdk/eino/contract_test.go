@@ -11,7 +11,6 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/activity"
 	"github.com/hawserdb/hawser/internal/app/thread"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/sdk/eino"
 )
 
@@ -19,7 +18,6 @@ import (
 // erasure leaves no agent.
 func TestContract(t *testing.T) {
 	ctx, c := t.Context(), hawsertest.Start(t)
-	simtest.AwaitLevel(t, c)
 	for _, prefix := range []string{eino.DefaultPrefix, "acme/eu"} {
 		store, name := eino.Store{Client: c, Prefix: prefix}, prefix+"/t"
 		if err := errors.Join(store.Set(ctx, "t", []byte("marker")), store.Delete(ctx, "t")); err != nil {

@@ -79,7 +79,6 @@ func inRegions(t *testing.T, roundTrip time.Duration, test func(*regions)) {
 			cfg.Tuning.Raft = consensus.Timeouts{}
 			cfg.Logger = slog.New(slog.DiscardHandler)
 		})
-		simtest.AwaitLevel(t, r.dial())
 		time.Sleep(3 * time.Second) // a new leader never hands over by itself
 		test(r)
 	})

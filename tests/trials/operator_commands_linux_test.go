@@ -81,7 +81,6 @@ func TestOperator_Commands(t *testing.T) {
 	plan, err := localcluster.PlanFree(dir, 1)
 	cmdtest.NoError(t, err)
 	c := cmdtest.StartClusterOf(t, *operatorProgram, dir, plan, nil)
-	c.AwaitLevel(t)
 	far := distantAddress(t, plan[0].Client)
 	var agents atomic.Int64
 	for _, o := range []owner{{"go", false}, {"go", true}, {"python", false}, {"python", true}, {"typescript", false}, {"typescript", true}} {

@@ -112,7 +112,6 @@ func percentileOf(times []time.Duration, percent int) time.Duration {
 // takes to reach a reader.
 func measureFirstChunk(t *testing.T) {
 	f := cmdtest.StartCluster(t, 3)
-	f.AwaitLevel(t)
 	c, leader := f.Dial(t, "writer"), f.Leader(t)
 	saved := c.Agent("saved")
 	for offset, place := range []string{"the leader", "a follower", "the other follower"} {
@@ -226,7 +225,6 @@ func probeSavesBesideLoad(t *testing.T, a *client.Agent, cores float64) []time.D
 // beside busy loops that use as much CPU time as the streams, their writers and their readers.
 func measureManyStreams(t *testing.T) {
 	f := cmdtest.StartCluster(t, 3)
-	f.AwaitLevel(t)
 	c, other := f.Dial(t, "writer"), f.Dial(t, "saver").Agent("saved")
 	writers, bodies := make([]*client.StreamWriter, *streamCostStreams), make([]*bufio.Reader, *streamCostStreams)
 	for i := range writers {

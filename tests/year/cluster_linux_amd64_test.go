@@ -37,7 +37,6 @@ func startCluster(t *testing.T, date time.Time) *cluster {
 	cmdtest.NoError(t, err)
 	c := &cluster{backups: t.TempDir()}
 	c.start(t, date, plan)
-	c.AwaitLevel(t)
 	return c
 }
 

@@ -106,7 +106,6 @@ func (d *dialogue) newName() string {
 
 func (d *dialogue) startCluster() {
 	d.cluster = simtest.StartCluster(d.t, 1, simtest.InMemory)
-	simtest.AwaitLevel(d.t, d.cluster.Client())
 }
 
 // start starts a worker with an empty cache.

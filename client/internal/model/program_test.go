@@ -164,7 +164,6 @@ func play[S any](generate generator[S]) func(*testing.T, *rand.Rand, string) {
 		t.Helper()
 		p := &program[S]{t: t, rng: rng, runner: runner, generate: generate, cluster: simtest.StartCluster(t, 1, simtest.InMemory)}
 		p.outside = p.cluster.Client()
-		simtest.AwaitLevel(t, p.outside)
 		if rng.IntN(4) == 0 {
 			p.check(p.outside.Send(t.Context(), member, nil, client.CreateRecipient()))
 		} else {

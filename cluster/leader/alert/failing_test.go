@@ -143,7 +143,7 @@ func TestFinder_ReturnedRunsAndJobs(t *testing.T) {
 
 // A step's error is listed, but no signal quotes it.
 func TestFinder_SignalOmitsStepError(t *testing.T) {
-	l := newTestLeader(t, table.Level11)
+	l := newTestLeader(t)
 	l.apply(&queue.Serve{Prefix: named("chat")})
 	l.save("chat/a", "hawser.wake=0")
 	for range 7 {

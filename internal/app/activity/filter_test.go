@@ -17,7 +17,6 @@ import (
 func TestList_Filters(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
-		simtest.AwaitLevel(t, c)
 		saveState := func(name, state string, options ...client.SaveOption) {
 			time.Sleep(time.Second) // in virtual time
 			if _, err := c.Agent(name).Save(t.Context(), []byte(state), options...); err != nil {

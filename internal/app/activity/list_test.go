@@ -71,7 +71,6 @@ func listAll(t *testing.T, l *activity.Lister, c *client.Client, q activity.Quer
 func TestList(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
-		simtest.AwaitLevel(t, c)
 		served, bare := uuid(1), uuid(2)
 		save(t, c, "eino/ticket-7")
 		save(t, c, "shop/runs/7", lines, client.Label("status.canceled", "yes"))
@@ -146,7 +145,6 @@ func TestList_SkipsTheServersRuns(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := cluster.Client()
-		simtest.AwaitLevel(t, c)
 		const batch = 64
 		for first := 0; first < 3*hawser.MaxPage; first += batch {
 			var saves []client.Saving

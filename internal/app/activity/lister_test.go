@@ -31,7 +31,6 @@ func TestLister_CacheEqualsScan(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := cluster.Client()
-		simtest.AwaitLevel(t, c)
 		counted, lists := countLists(t, cluster)
 		cached, scanning := newLister(t), newLister(t)
 		cached.CacheAll()
@@ -104,7 +103,6 @@ func TestLister_CacheEqualsScan(t *testing.T) {
 func TestLister_Roles(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
-		simtest.AwaitLevel(t, c)
 		record, checkpoints := "server/threads/"+uuid(1), "langgraph/"+uuid(1)
 		save(t, c, record, client.Tags("status:error"))
 		saveClaimed(t, c, checkpoints, checkpoint)
@@ -155,7 +153,6 @@ func TestLister_Preview(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := cluster.Client()
-		simtest.AwaitLevel(t, c)
 		for i, status := range []string{"status:error", "status:idle", "status:idle"} {
 			save(t, c, "server/threads/"+uuid(i), client.Tags("listed:threads", status))
 		}

@@ -25,7 +25,6 @@ func saveClaimed(t *testing.T, c *client.Client, name string, options ...client.
 func TestStatusOf(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
-		simtest.AwaitLevel(t, c)
 		check := func(name string, want activity.Status) {
 			t.Helper()
 			a, err := c.Agent(name).Show(t.Context())
@@ -76,7 +75,6 @@ func TestStatusOf(t *testing.T) {
 func TestList_FailedStatelessRuns(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
-		simtest.AwaitLevel(t, c)
 		for i, state := range []string{`{"status": "error"}`, `{"status": "idle"}`, `{"status": 5}`, "\xff"} {
 			_, err := c.Agent("server/threads/"+uuid(i)).Save(t.Context(), []byte(state), client.Tags("stateless"))
 			must(t, err)

@@ -29,7 +29,6 @@ func (d contested) Create(ctx context.Context, name string) (backupstore.Upload,
 func TestBackup_SameIncrementTwice(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		conn := simtest.Start(t)
-		simtest.AwaitLevel(t, conn)
 		directory := backupstore.Directory(t.TempDir())
 		backUp := func(place backupstore.Place) Saved {
 			saved, err := Backup(t.Context(), conn, place, BackupOptions{Incremental: true})
@@ -99,7 +98,6 @@ func (u slowUpload) Commit() error {
 func TestBackup_SlowLocation(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		conn := simtest.Start(t)
-		simtest.AwaitLevel(t, conn)
 		options := BackupOptions{Stall: time.Second, Incremental: true}
 		place := slowDirectory{Directory: backupstore.Directory(t.TempDir()), delay: 2 * options.Stall}
 		for _, wantIncrement := range []bool{false, true} {

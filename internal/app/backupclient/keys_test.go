@@ -31,7 +31,6 @@ func TestRestore_IdempotencyKeys(t *testing.T) {
 	aged.Exempt(t, "a full restore needs a new cluster")
 	simtest.Run(t, func(t *testing.T) {
 		ctx, source := t.Context(), simtest.Start(t)
-		simtest.AwaitLevel(t, source)
 		must(source.Agent("shop").Save(ctx, []byte("open")))
 		current := saveArchive(t, source)
 		early, late := keyOf(ctx, t, source, "early"), keyOf(ctx, t, source, "late")

@@ -45,7 +45,6 @@ func TestRestore_CallsForUnchangedAgents(t *testing.T) {
 	const agents, maxOtherCalls = 64, 10
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1)
-		simtest.AwaitLevel(t, cluster.Client())
 		archive := archiveOfCrew(t, cluster.Client(), agents)
 		var calls atomic.Int64
 		count := func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {

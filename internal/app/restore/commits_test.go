@@ -33,7 +33,6 @@ func must[T any](v T, err error) T {
 func startShop(t *testing.T, prepare func(*client.Client)) *client.Client {
 	t.Helper()
 	conn := simtest.Start(t)
-	simtest.AwaitLevel(t, conn)
 	prepare(conn)
 	must(conn.Agent("shop").Save(t.Context(), []byte("open"), client.Overwrite()))
 	return conn

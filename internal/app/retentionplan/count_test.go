@@ -46,7 +46,6 @@ func archiveOf(t *testing.T, withWork bool, fill func(*testing.T, *client.Client
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := cluster.Client()
-		simtest.AwaitLevel(t, c)
 		fill(t, c)
 		export := c.Export
 		if withWork {

@@ -14,7 +14,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
-	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // mortal is a context that ends after a number of steps. Each call of the client asks for the deadline.
@@ -52,7 +51,6 @@ func TestServed_KilledPurge(t *testing.T) {
 	for _, selection := range []string{"tag of the record", "tag of the checkpoints", "orphans"} {
 		t.Run(selection, func(t *testing.T) {
 			runChat(t, func(t chat) {
-				simtest.AwaitLevel(t, t.c)
 				steps := 1
 				for t.killAndRepeat(selection, steps) {
 					steps += 9

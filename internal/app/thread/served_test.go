@@ -57,7 +57,6 @@ func (t chat) remove(name string, purge bool) {
 // leaves a run that was deleted on its own, also if the server has deleted the thread.
 func TestServed_RandomOperations(t *testing.T) {
 	runChat(t, func(t chat) {
-		simtest.AwaitLevel(t, t.c)
 		random := rand.New(rand.NewPCG(1, 2))
 		other, otherNames := t.serve(0)
 		wantLive := func(th layout.Thread, want []string) []thread.Member {
@@ -111,7 +110,6 @@ func TestServed_RandomOperations(t *testing.T) {
 // Claim: a purge stops a run that has claimed its thread and has not saved a checkpoint yet.
 func TestServed_PurgeBeforeTheFirstCheckpoint(t *testing.T) {
 	runChat(t, func(t chat) {
-		simtest.AwaitLevel(t, t.c)
 		th := layout.Thread{Kind: layout.Server, ID: "00000000-0000-4000-8000-000000000001"}
 		_, err := t.c.Agent(th.Root()).Save(t.Context(), []byte("{}"))
 		t.must(err)
@@ -152,7 +150,6 @@ func TestServed_PurgeReachesAgentsInBackups(t *testing.T) {
 		place := backupstore.Directory(t.TempDir())
 		nodes := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Backup = cluster.Backup{To: place, Every: 3 * time.Second} }))
 		c := chat{t, nodes.Client()}
-		simtest.AwaitLevel(t, c.c)
 		erased, names := c.serve(1)
 		orphan, _ := c.serve(2)
 		_, err := c.c.SetRetention(t.Context(), layout.LargeEvents, hawser.Retention{KeepLast: 1, ExpireAfter: 10 * time.Second})

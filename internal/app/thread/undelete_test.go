@@ -22,7 +22,6 @@ func TestUndelete_LostCheckpoints(t *testing.T) {
 	aged.Exempt(t, "a full restore needs a new cluster")
 	simtest.Run(t, func(t *testing.T) {
 		ch := chat{t, simtest.Start(t)}
-		simtest.AwaitLevel(t, ch.c)
 		th := layout.Thread{Kind: layout.Server, ID: "00000000-0000-4000-8000-000000000001"}
 		checkpoints := ch.c.Agent(th.Checkpoints())
 		unsaved := &snapshot.Agent{ID: checkpoints.ID(), Head: 10, Floor: 10, Deleted: time.Now().UnixNano()}

@@ -6,7 +6,6 @@ package aged
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -128,8 +127,5 @@ func restorePast(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	_, err := c.ResumeRetention(ctx)
-	if errors.Is(err, hawser.ErrUnimplemented) { // at a low feature level, an import does not pause retention
-		return nil
-	}
 	return err
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
@@ -165,12 +164,4 @@ func (c *Cluster) Leader(t *testing.T) int {
 func (c *Cluster) FeatureLevel(t *testing.T) uint32 {
 	t.Helper()
 	return Decode[Status](t, c.Want(t, 0, "", "cluster", "status", "-o", "json", "--wait", "2m").Stdout).FeatureLevel
-}
-
-// AwaitLevel waits for the feature level at which archives contain tokens and rules.
-func (c *Cluster) AwaitLevel(t *testing.T) {
-	t.Helper()
-	Await(t, "the new cluster has the newest feature level", func() bool {
-		return Decode[Status](t, c.Hawser(t, "", "cluster", "status", "-o", "json").Stdout).FeatureLevel >= fsm.MaxLevel
-	})
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
@@ -38,22 +37,6 @@ func StartCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest
 func PrepareCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
 	t.Helper()
 	return hawsertest.PrepareCluster(t, n, append(options, simulate)...)
-}
-
-// AwaitLevel waits until the cluster of c has the newest feature level. A new cluster starts at a lower
-// level, and raises it shortly after it is ready.
-func AwaitLevel(t testing.TB, c *client.Client) {
-	t.Helper()
-	const timeout = 2 * time.Minute
-	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		status, err := c.Cluster().Status(t.Context())
-		if err == nil && status.FeatureLevel >= fsm.MaxLevel {
-			return
-		}
-		if time.Since(began) > timeout {
-			t.Fatalf("the cluster has not reached feature level %d after %v: level %d, error %v", fsm.MaxLevel, timeout, status.FeatureLevel, err)
-		}
-	}
 }
 
 // InMemory is an option that gives each node a simulated disk and small caches, so that it starts

@@ -58,7 +58,6 @@ func TestBacklog_ChatsPassTimers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
 				c := simtest.Start(t)
-				simtest.AwaitLevel(t, c)
 				setTimers(t, c, test.prefix, timers, test.labels)
 				var begun atomic.Int64
 				begunBeforeChat := make(chan int64, 1)
@@ -96,7 +95,6 @@ func TestHalfFullInboxes_LetOtherAgentsRun(t *testing.T) {
 		const slots, timers, chats = 2, 4, 4
 		const surplus = 2000 // messages above half of an inbox
 		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
 		setTimers(t, c, "crew", timers, nil)
 		together(t, chats, func(i int) error {
 			_, err := c.Send(t.Context(), fmt.Sprint("crew/chat", i), []byte("chat"), client.CreateRecipient())

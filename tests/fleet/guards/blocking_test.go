@@ -25,7 +25,6 @@ func TestBlockedSenders_LetTheRecipientSave(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const senders = 8
 		c := simtest.Start(t)
-		simtest.AwaitLevel(t, c)
 		if _, err := c.Agent("recipient").Save(t.Context(), []byte("0")); err != nil {
 			t.Fatal(err)
 		}

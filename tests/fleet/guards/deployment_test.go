@@ -77,7 +77,6 @@ func deploy(t *testing.T, s setting, seed uint64) *deployment {
 		cfg.Tuning.Ports = d.newHost()
 		cfg.Tuning.Raft = consensus.Timeouts{}
 	})
-	simtest.AwaitLevel(t, d.cluster.Client())
 	for _, disk := range disks {
 		disk.SetDelay(s.maxSync)
 		t.Cleanup(func() { disk.SetDelay(0) })
