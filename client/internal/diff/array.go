@@ -12,8 +12,8 @@ import (
 const (
 	// maxItemDistance limits the search for equal items. It is enough for the changes of a full result.
 	maxItemDistance = 2048
-	// maxRewrites is the number of values that may be overwritten in an item, however little of it remains.
-	maxRewrites = 4
+	// maxItemChanges is the number of changes that are listed for an item, however little of it remains.
+	maxItemChanges = 4
 	// maxShortScalar is the size of the longest scalars that are paired only for their position.
 	maxShortScalar = 32
 )
@@ -198,7 +198,7 @@ func (w *walk) replace(was, is items) {
 	}
 }
 
-// comparePair compares two runs of one item each. If the item was overwritten in many places, it may
+// comparePair compares two runs of one item each. If they differ in many places, it may
 // report that another item has replaced it.
 func (w *walk) comparePair(was, is items) {
 	from, to := was.at(0), is.at(0)
@@ -219,7 +219,7 @@ func (w *walk) comparePair(was, is items) {
 func (w *walk) isReplaced(before findings, from, to []byte) bool {
 	lost := w.lost - before.lost
 	switch {
-	case w.rewrites-before.rewrites <= maxRewrites:
+	case len(w.differences)-len(before.differences) <= maxItemChanges:
 		return false
 	case w.newIDs > before.newIDs:
 		return lost > len(from)/16

@@ -35,18 +35,22 @@ var shapes = []struct {
 	states func(b *testing.B, size int) (from, to string)
 }{
 	{"appended", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		m := messagesOf(b, size, 500)
 		return chat(1, m[:len(m)-1]), chat(2, m)
 	}},
 	{"window", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		m := messagesOf(b, size, 500)
 		return chat(1, m[:len(m)-2]), chat(2, m[2:])
 	}},
 	{"window of short messages", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		m := messagesOf(b, size, 20)
 		return chat(1, m[:len(m)-2]), chat(2, m[2:])
 	}},
 	{"edited", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		m := messagesOf(b, size, 500)
 		from := chat(1, m)
 		m[len(m)/2] = strings.Replace(m[len(m)/2], `","id"`, ` Thanks.","id"`, 1)
@@ -65,6 +69,7 @@ var shapes = []struct {
 		return `"a ` + half + " b " + half + ` c"`, `"xx ` + half + " yy " + half + ` z"`
 	}},
 	{"rewritten string", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		return string(encode(b, newGenerator(1).text(size/5), "")), string(encode(b, newGenerator(2).text(size/5), ""))
 	}},
 	{"equal items", func(_ *testing.B, size int) (_, _ string) {
@@ -86,6 +91,7 @@ var shapes = []struct {
 		return opening + "1" + strings.Repeat("},1]", 30), opening + "2" + strings.Repeat("},2]", 30)
 	}},
 	{"reordered keys", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		m := messagesOf(b, size, 500)
 		from := chat(1, m)
 		for i, message := range m {
@@ -95,12 +101,14 @@ var shapes = []struct {
 		return from, chat(2, m[2:])
 	}},
 	{"shuffled", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		m := messagesOf(b, size, 500)
 		shuffled := slices.Clone(m)
 		newGenerator(2).Shuffle(len(m), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 		return chat(1, m), chat(2, shuffled)
 	}},
 	{"all edited", func(b *testing.B, size int) (_, _ string) {
+		b.Helper()
 		m := messagesOf(b, size, 500)
 		return chat(1, m), strings.ReplaceAll(chat(2, m[2:]), `"id":"m`, `"id":"n`)
 	}},

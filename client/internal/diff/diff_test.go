@@ -6,6 +6,7 @@ package diff_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -183,6 +184,21 @@ func TestCompare_ShortensValues(t *testing.T) {
 	got := compare(t, []byte(`1`), []byte(` [ 1 , `+long+` ] `), diff.Limits{Value: 9})
 	if len(got.Changes) != 1 || got.Changes[0].New != `[1,"ééééé... (210 bytes)` {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// A state that shares most bytes with a valid one is still validated.
+func TestCompare_SyntaxErrorAmongEqualItems(t *testing.T) {
+	valid := `{"list":[` + strings.Repeat(`{"a":["b",12]},`, 400) + `"end"],"n":1}`
+	for i := range len(valid) {
+		if i > 60 && i < len(valid)-60 {
+			continue
+		}
+		for _, other := range []string{valid[:i], valid[:i] + valid[i+1:], valid[:i] + "3" + valid[i:], valid[:i] + "]" + valid[i:]} {
+			if got := checkApplies(t, []byte(valid), []byte(other)); got.JSON != json.Valid([]byte(other)) {
+				t.Fatalf("a change at byte %d: JSON is %t, unlike json.Valid", i, got.JSON)
+			}
+		}
 	}
 }
 

@@ -10,9 +10,8 @@
 //
 // The items of two arrays are aligned in three steps. Equal items are matched first. Between the
 // matches, similar items are paired, and so are runs of the same length. A pair is finally compared
-// like two documents, unless many of its values were overwritten, including most of its content or
-// its id: it is then one removal and one addition. The words of two long strings are aligned like
-// equal items.
+// like two documents, unless it has many changes that overwrite most of its content, or its id: it
+// is then one removal and one addition. The words of two long strings are aligned like equal items.
 //
 // The package is deterministic and bounded. Its work is at most linear in the size of the states.
 // Besides the result, it keeps decoded copies of the strings that differ, and a limited number of

@@ -16,6 +16,8 @@ const (
 	invalid = -1
 	// maxNesting is the nesting depth up to which encoding/json accepts a document.
 	maxNesting = 10_000
+	// maxTwinDepth limits how often a byte is compared with the other document during validation.
+	maxTwinDepth = 8
 	// minIndexed is the size of the smallest container that an index records.
 	minIndexed = 4 << 10
 	// maxIndexed limits the size of an index, in tokens. A container counts as containerCost tokens
@@ -40,14 +42,14 @@ type index struct {
 }
 
 // parse returns the value of a JSON document, without the space around it. It reports false if the
-// document is not valid.
-func (x *index) parse(document []byte) ([]byte, bool) {
+// document is not valid. twin is nil, or a parsed value that the document probably resembles.
+func (x *index) parse(document, twin []byte) ([]byte, bool) {
 	if len(document) > math.MaxInt32 {
 		return nil, false
 	}
 	x.size = 0 // each document has its own limit
 	start := skipSpace(document, 0)
-	end := x.skip(document, start, 0)
+	end := x.skip(document, start, 0, twin)
 	if end == invalid || skipSpace(document, end) != len(document) {
 		return nil, false
 	}
@@ -55,20 +57,24 @@ func (x *index) parse(document []byte) ([]byte, bool) {
 }
 
 // skipValue returns the end of the value that begins at i.
-func skipValue(b []byte, i int) int { return (*index)(nil).skip(b, i, 0) }
+func skipValue(b []byte, i int) int { return (*index)(nil).skip(b, i, 0, nil) }
 
-// skip returns the end of the value that begins at i. A nil index records nothing.
-func (x *index) skip(b []byte, i, depth int) int {
+// skip returns the end of the value that begins at i. A nil index records nothing. twin is nil, or
+// the valid value at the same place in the other document, whose bytes need no second validation.
+func (x *index) skip(b []byte, i, depth int, twin []byte) int {
 	if i == len(b) {
 		return invalid
+	}
+	if twin != nil && (twin[0] == '"' || isContainer(twin)) && bytes.HasPrefix(b[i:], twin) {
+		return i + len(twin)
 	}
 	switch b[i] {
 	case '"':
 		return skipString(b, i)
 	case '{':
-		return x.skipContainer(b, i, depth, '}')
+		return x.skipContainer(b, i, depth, '}', twin)
 	case '[':
-		return x.skipContainer(b, i, depth, ']')
+		return x.skipContainer(b, i, depth, ']', twin)
 	case 't':
 		return skipLiteral(b, i, "true")
 	case 'f':
@@ -79,7 +85,7 @@ func (x *index) skip(b []byte, i, depth int) int {
 	return skipNumber(b, i)
 }
 
-func (x *index) skipContainer(b []byte, start, depth int, closer byte) int {
+func (x *index) skipContainer(b []byte, start, depth int, closer byte, twin []byte) int {
 	if depth == maxNesting {
 		return invalid
 	}
@@ -91,11 +97,19 @@ func (x *index) skipContainer(b []byte, start, depth int, closer byte) int {
 	if isRecorded {
 		first = len(x.open)
 	}
+	var twins []token
+	if len(twin) >= minIndexed && depth < maxTwinDepth {
+		twins = x.tokens[&twin[0]]
+	}
 	for isKey := closer == '}'; ; isKey = closer == '}' && !isKey {
 		if isKey && !isAt(b, i, '"') {
 			return invalid
 		}
-		end := x.skip(b, i, depth+1)
+		var next []byte
+		if len(twins) > 0 {
+			next, twins = twins[0].in(twin), twins[1:]
+		}
+		end := x.skip(b, i, depth+1, next)
 		if end == invalid {
 			return invalid
 		}

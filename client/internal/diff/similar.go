@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"hash/maphash"
 	"math/bits"
+	"slices"
 )
 
 const (
@@ -136,8 +137,8 @@ func pairSimilar(m *meter, was, is items) []gap {
 	// best[i*width+j] is the highest total score of the items from i and j on.
 	width := len(b) + 1
 	best := make([]int32, (len(a)+1)*width)
-	for i := len(a) - 1; i >= 0; i-- {
-		for j := len(b) - 1; j >= 0; j-- {
+	for i := range slices.Backward(a) {
+		for j := range slices.Backward(b) {
 			at := i*width + j
 			best[at] = max(best[at+1], best[at+width], best[at+width+1]+score(i, j))
 		}

@@ -28,10 +28,9 @@ type difference struct {
 type findings struct {
 	differences []difference
 	isTruncated bool
-	// rewrites counts the values that were overwritten, and the keys that were added or removed. lost
-	// is the number of bytes that these changes have removed.
-	rewrites, lost int
-	// newIDs counts the rewrites of a key "id" or "uuid".
+	// lost is the number of bytes in the values that were overwritten, or removed with their keys.
+	lost int
+	// newIDs counts the overwritten values with the key "id" or "uuid".
 	newIDs int
 }
 
@@ -53,11 +52,11 @@ type walk struct {
 func compareJSON(m *meter, from, to []byte, limits Limits) (Result, bool) {
 	w := &walk{meter: m, limits: limits, index: index{tokens: map[*byte][]token{}}}
 	w.pathBytes = minPathBytes + min(len(from)+len(to), maxInputPathBytes)
-	from, ok := w.index.parse(from)
+	from, ok := w.index.parse(from, nil)
 	if !ok {
 		return Result{}, false
 	}
-	if to, ok = w.index.parse(to); !ok {
+	if to, ok = w.index.parse(to, from); !ok {
 		return Result{}, false
 	}
 	w.compare(from, to)
@@ -132,7 +131,6 @@ func (w *walk) coarse(from, to []byte) {
 
 // rewrite reports a change other than the addition or removal of an array's item.
 func (w *walk) rewrite(kind Kind, from, to []byte) {
-	w.rewrites++
 	if n := len(w.newPath); kind == Changed && n > 0 && (w.newPath[n-1] == "/id" || w.newPath[n-1] == "/uuid") {
 		w.newIDs++
 	}
