@@ -9,8 +9,10 @@ import asyncio
 import contextlib
 import contextvars
 import json
+import queue
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from multiprocessing.pool import ThreadPool
 
 import pytest
 from wallets import LONG, RUNNERS, Flaky, credits_of, pay, run_steps
@@ -332,6 +334,92 @@ def test_a_durable_step_pays_once(hawser, agent, shop):
         order.run(agent.name)
     assert order.run(agent.name) == [True, True]
     assert repeated == [False, True, True, False]
+    assert credits_of(hawser, shop) == 60
+
+
+def on_thread(function):
+    thread = threading.Thread(target=function)
+    thread.start()
+    thread.join()
+
+
+def in_executor(function):
+    with ThreadPoolExecutor() as pool:
+        pool.submit(function).result()
+
+
+def in_thread_pool(function):
+    with ThreadPool(1) as pool:
+        pool.apply(function)
+
+
+WAYS = {
+    "thread": on_thread,
+    "thread of a thread": lambda function: on_thread(lambda: on_thread(function)),
+    "executor of a thread": lambda function: on_thread(lambda: in_executor(function)),
+    "multiprocessing": in_thread_pool,
+}
+
+
+@pytest.mark.usefixtures("default_client")
+@pytest.mark.parametrize("way", WAYS)
+def test_the_threads_of_a_durable_step_pay_once(hawser, agent, shop, way):
+    fail_once = Flaky()
+
+    def transfer():
+        hawser.transact({shop: 30}, timeout=LONG)
+
+    def transfer_three_times():
+        transfer()
+        WAYS[way](transfer)
+        WAYS[way](transfer)
+        fail_once()
+
+    @durable.workflow
+    def order(run):
+        run.step("transfer", transfer_three_times, pause=0.01)
+
+    order.run(agent.name)
+    assert credits_of(hawser, shop) == 90
+
+
+@pytest.mark.usefixtures("default_client")
+@pytest.mark.parametrize("make_queue", [queue.Queue, queue.SimpleQueue])
+def test_guard_a_thread_that_a_durable_step_starts_pays_for_others(hawser, agent, shop, make_queue):
+    """The step fails. With a Queue, others pay during its attempts, and otherwise afterwards."""
+    amounts, paid = make_queue(), threading.Semaphore(0)
+
+    def serve():
+        for amount in iter(amounts.get, None):
+            try:
+                hawser.transact({shop: amount}, timeout=LONG)
+            finally:
+                paid.release()
+
+    def pay_for_another_caller():
+        amounts.put(30)
+        assert paid.acquire(timeout=LONG)
+
+    payer = threading.Thread(target=serve)
+
+    def start():
+        if payer.ident is None:
+            payer.start()
+        if make_queue is queue.Queue:
+            contextvars.Context().run(on_thread, pay_for_another_caller)
+        raise KeyError
+
+    @durable.workflow
+    def order(run):
+        run.step("start", start)
+
+    for _ in range(2):
+        with pytest.raises(KeyError):
+            order.run(agent.name)
+        if make_queue is queue.SimpleQueue:
+            pay_for_another_caller()
+    amounts.put(None)
+    payer.join()
     assert credits_of(hawser, shop) == 60
 
 

@@ -7,8 +7,8 @@ A thread works for the run that has started it. Several runs may share such a th
 for another run while it handles an item that this run has put into a ``queue.Queue``. A call in a
 pool works for the code that has submitted it.
 
-Only decorated steps use this link. Libraries start threads too, and those must not count as
-branches of a run.
+Only decorated steps and transactions use this link. Libraries start threads too, and those must not
+count as branches of a run.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, cast
 
 from ..._base.errors import Invalid
+from ..._store.step import Scope, current_scope, in_scope
 from .._driver.execution import Attempt, Execution, inside, setting
 from ..stopped import Stopped
 from .branching import active_run, context_of_run, has_own_interpreters
@@ -60,6 +61,33 @@ _origin: contextvars.ContextVar[_Origin | None] = contextvars.ContextVar(
 )
 _is_submitting = contextvars.ContextVar("hawserdb submitting", default=False)
 _patching: dict[int, threading.Lock] = {}  # by process id, because a fork may inherit a held lock
+
+
+class _ThreadScope(Scope):
+    """The scope of a durable step's transactions, on a thread that works for that step.
+
+    The thread leaves the scope when the attempt ends, or when it takes an item from a queue,
+    because the item may be another caller's payment.
+    """
+
+    def __init__(self, outer: Scope, attempt: Attempt) -> None:
+        super().__init__(outer.step, outer.effect)
+        self.occurrences = outer.occurrences
+        self.outer: Scope = outer.outer if isinstance(outer, _ThreadScope) else outer
+        self._attempt = attempt
+        self.takes_items = False
+
+    @property
+    def is_open(self) -> bool:
+        """Whether a call in this scope still belongs to the step."""
+        is_running = self._attempt in self._attempt.execution.attempts
+        return is_running and self.outer.is_open and not self.takes_items
+
+
+def _scope_for(origin: _Origin | None, outer: Scope | None) -> Scope | None:
+    """Return the scope for work that code in the scope ``outer`` passes to another thread."""
+    attempt = _place_of(origin.context)[1] if origin else None
+    return _ThreadScope(outer, attempt) if outer and attempt else None
 
 
 @contextlib.contextmanager
@@ -112,8 +140,10 @@ def _origin_of_caller() -> _Origin | None:
 
 
 def _bind(function: Callable[..., Any], origin: _Origin | None) -> Callable[..., Any]:
+    outer = current_scope()
+
     def call_for_origin(*args: Any, **kwargs: Any) -> Any:
-        with setting(_origin, origin):
+        with setting(_origin, origin), in_scope(_scope_for(origin, outer)):
             return function(*args, **kwargs)
 
     return call_for_origin
@@ -144,13 +174,14 @@ def _wrap_start(thread_class: Any) -> None:
         origin = None if _is_submitting.get() else _origin_of_caller()
         if not origin or thread.name.startswith("hawserdb") or thread.ident is not None:
             return start(thread)
-        run = thread.run
+        run, scope = thread.run, _scope_for(origin, current_scope())
 
         def run_for_origin() -> None:
             vars(thread).pop("run", None)  # breaks the reference cycle
             _origin.set(origin)
             try:
-                run()
+                with in_scope(current_scope() or scope):  # the thread may have a context
+                    run()
             except Stopped:
                 # The workflow stops too. But other runs may need a thread that takes items.
                 if (_origin.get() or origin).takes_items:
@@ -226,6 +257,8 @@ def _wrap_queue(queue_class: Any) -> None:
         sender = senders_of(fifo).popleft() if vars(fifo).get(_SENDERS) else None
         if origin := _origin.get():
             _origin.set(_Origin(origin.starter, sender, takes_items=True))
+            if isinstance(scope := current_scope(), _ThreadScope):
+                scope.takes_items = True
         return get(fifo)
 
     queue_class._put, queue_class._get = put_with_sender, get_with_sender
