@@ -263,11 +263,15 @@ def test_tells_of_embeddings_that_do_not_fit(store: HawserStore) -> None:
     with_model(embed).put(("n",), "old", {})
     zeros = with_model(lambda _: [[0, 0]])
     zeros.put(("n",), "new", {})
-    with pytest.warns(UserWarning, match="different length"):
-        assert [(item.key, item.score) for item in zeros.search(("n",), query="knot")] == [
-            ("new", 0),
-            ("old", None),
-        ]
+    zeros.put(("n",), "plain", {"is_plain": True}, index=False)
+    with pytest.raises(Invalid, match=r"cannot rank the item 'old' in \('n',\)"):
+        zeros.search(("n",), query="knot")
+    assert len(zeros.search(("n",), query="knot", filter={"is_plain": True})) == 1
+
+    for item in zeros.search(("n",)):
+        zeros.put(item.namespace, item.key, item.value, index=False if item.value else None)
+    scores = {item.key: item.score for item in zeros.search(("n",), query="knot")}
+    assert scores == {"new": 0, "old": 0, "plain": None}
 
 
 @pytest.mark.parametrize("minutes", [-1, math.inf, math.nan, "5"])

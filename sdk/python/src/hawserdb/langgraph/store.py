@@ -348,10 +348,10 @@ class HawserStore(BaseStore):
                 if not wanted or matches(entry.item["value"], wanted):
                     similarity = score(query, entry.item.get("vectors", ())) if query else None
                     if query and similarity is None and "vectors" in entry.item:
-                        warnings.warn(
-                            "HawserStore has items whose vectors have a different length: "
-                            "put() them again",
-                            stacklevel=1,
+                        raise Invalid(
+                            f"cannot rank the item {entry.key!r} in {entry.namespace!r}, because "
+                            f"its vectors lack the query's length of {len(query)}; after changing "
+                            "the embedding model, search without a query, and put each item again"
                         )
                     yield similarity, entry
 
