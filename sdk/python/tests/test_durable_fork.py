@@ -51,3 +51,36 @@ def test_a_step_in_a_forked_pool_is_an_ordinary_call(db, tmp_path, where):
     assert ("'double' was called in a forked process, and is not recorded" in text) == (
         where != "step"
     )
+
+
+PAYING = """
+import concurrent.futures, multiprocessing, sys
+from hawserdb import Invalid, durable
+
+@durable.step(once=True)
+def pay():
+    return "paid"
+
+def try_to_pay():
+    try:
+        return pay()
+    except Invalid as error:
+        return str(error)
+
+def in_fork():
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+        return pool.submit(try_to_pay).result()
+
+@durable.workflow
+def job(run):
+    return [in_fork(), run.step("pool", in_fork, once=True)]
+
+print(*job.run("job"), in_fork(), sep="\\n")
+"""
+
+
+def test_a_step_with_once_is_refused_only_in_a_fork_of_the_workflow(db, tmp_path):
+    (tmp_path / "paying.py").write_text(PAYING)
+    *_, in_workflow, in_step, outside = output(python("paying.py", folder=tmp_path)).splitlines()
+    assert "'pay' has once=True, but a forked process cannot record it" in in_workflow
+    assert (in_step, outside) == ("paid", "paid")

@@ -277,10 +277,10 @@ def test_a_loop_that_extends_create_task_labels_its_tasks_as_other_loops_do(db):
     assert steps["c"]["branch"].startswith("?")
 
 
-def test_a_second_schedule_for_one_series_is_reported(caplog):
+def test_a_second_schedule_for_one_series_is_refused():
     job = durable.workflow(lambda run, period: None)
-    for _ in range(2):
+    for _ in range(2):  # a program's setup may run twice
         job.every("report", datetime.timedelta(days=1))
-    assert not caplog.text
-    job.every("report", datetime.timedelta(days=7))
-    assert "two schedules for the series 'report'" in caplog.text
+        job.every("digest", datetime.timedelta(days=7), since=datetime.datetime.now(datetime.UTC))
+    with pytest.raises(Invalid, match="already has another schedule for the series 'report'"):
+        job.every("report", datetime.timedelta(days=7))

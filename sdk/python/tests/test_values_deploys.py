@@ -11,12 +11,13 @@ import sys
 import uuid
 
 import pytest
+from runs import advance
 from test_values import stored
 
-from hawserdb import Invalid
+from hawserdb import Invalid, durable
 from hawserdb._codec import digests as _digests
 from hawserdb._codec.values import Values
-from hawserdb.durable._journal.failure import pack_error, unpack_error
+from hawserdb.durable._journal.failure import check_error_class, pack_error, unpack_error
 
 IMPORTS = """
 import datetime, enum, typing, uuid, pydantic, pydantic.dataclasses
@@ -116,7 +117,7 @@ def test_a_moved_subclass_is_found(deploy):
     assert type(Values().unpack("result", kept)) is billing.Receipt
 
 
-def test_a_moved_error_is_found(deploy, caplog):
+def test_a_moved_error_is_found(deploy):
     source = "class ShopError(Exception): pass\nclass Declined(ShopError): pass"
     kept = stored(pack_error(deploy(shop=source).Declined("no")))
     for others in (
@@ -125,10 +126,53 @@ def test_a_moved_error_is_found(deploy, caplog):
         {"bank": "class Declined(KeyError): pass"},
     ):
         billing = deploy(billing=source, **others)
+        check_error_class(kept)
         assert type(unpack_error(kept)) is billing.Declined
-    billing = deploy(billing=source, bank=source)
-    assert not isinstance(unpack_error(kept), (billing.ShopError, sys.modules["bank"].ShopError))
-    assert "may have moved to bank:Declined or billing:Declined" in caplog.text
+
+
+def test_only_an_ambiguous_class_that_selects_a_clause_is_refused(deploy):
+    source = "class Declined(Exception): pass"
+    declined, wrapper = deploy(shop=source).Declined("no"), ValueError("no")
+    wrapper.__cause__ = declined
+    plain, group, caused = (
+        stored(pack_error(error)) for error in (declined, ExceptionGroup("", [declined]), wrapper)
+    )
+    deploy(billing="")
+    check_error_class(plain)  # no clause can name a class that is gone
+
+    deploy(billing=source, bank=source)
+    check_error_class(caused)
+    assert type(unpack_error(caused)) is ValueError
+    with pytest.raises(Invalid, match="may have moved to bank:Declined or billing:Declined"):
+        check_error_class(group)
+
+
+def test_a_replay_does_not_guess_the_class_of_an_error(db, deploy):
+    source = "class Declined(Exception): pass"
+    program = deploy(shop=source)
+
+    def charge():
+        raise program.Declined("no")
+
+    @durable.workflow
+    def order(run):
+        try:
+            run.step("charge", charge, retries=0)
+        except program.Declined:
+            outcome = "declined"
+        except Exception:
+            outcome = "broken"
+        run.ask("Continue?")
+        return outcome
+
+    assert advance(db, order, "a").questions
+    durable.answer("a", "yes")
+    program = deploy(billing=source, bank=source)
+    with pytest.raises(Invalid, match="may have moved to bank:Declined or billing:Declined"):
+        order.run("a")
+
+    program = deploy(billing=source, bank=source, shop="from billing import Declined")
+    assert order.run("a") == "declined"
 
 
 HEADS = [

@@ -15,6 +15,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
+from .._base.errors import Invalid
 from .._base.names import program_of
 from .._base.signatures import signature_of
 from .._engine.journal import short_digest
@@ -181,7 +182,7 @@ def _wrap(
     @functools.wraps(function)
     async def call_async(*args: Any, **kwargs: Any) -> Any:
         with context_of_step(name) as found:
-            if context := _unless_outside(found, name):
+            if context := _unless_outside(found, name, policy):
                 run = cast("Run", context[active_run])
                 with setting(active_run, run), setting(inside, context.get(inside)):
                     return await run._perform_async(call_of(run, args, kwargs))
@@ -190,7 +191,7 @@ def _wrap(
     @functools.wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
         with context_of_step(name) as found:
-            if context := _unless_outside(found, name):
+            if context := _unless_outside(found, name, policy):
                 run = cast("Run", context[active_run])
                 with setting(active_run, run), setting(inside, context.get(inside)):
                     return run._perform(call_of(run, args, kwargs))
@@ -223,11 +224,23 @@ def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
     return short_digest(repr(simple)) if simple else ""
 
 
-def _unless_outside(context: contextvars.Context | None, name: str) -> contextvars.Context | None:
-    """Return the context of the run that calls a step, or None if the call is outside that run."""
+def _unless_outside(
+    context: contextvars.Context | None, name: str, policy: Policy
+) -> contextvars.Context | None:
+    """Return the context of the run that calls a step, or None if the call is outside that run.
+
+    Raise Invalid if a workflow has forked the process, and the step must not be repeated.
+    """
     if context and cast("Run", context[active_run])._is_in_fork():
-        if not context.get(inside):
-            _warn_of_fork(name)
+        if context.get(inside):
+            return None
+        if policy.once:
+            raise Invalid(
+                f"step {name!r} has once=True, but a forked process cannot record it, so each "
+                "replay would repeat it; call it in the workflow's process, or create the "
+                "process pool inside of a step with once=True"
+            )
+        _warn_of_fork(name)  # a computation without side effects is correct there
         return None
     if not context and executing and threading.current_thread() is not threading.main_thread():
         _warn_of_thread(name)

@@ -363,7 +363,8 @@ class WorkflowFunction(Callee[P, R]):
 
         Raises:
             TypeError: The workflow does not take one ``datetime``.
-            Invalid: The name is empty, the period is invalid, or ``since`` has no time zone.
+            Invalid: The name is empty, the period is invalid, or ``since`` has no time zone. Or the
+                workflow already has another schedule with this name.
         """
         if self._run_tags:
             raise Invalid(
@@ -375,11 +376,9 @@ class WorkflowFunction(Callee[P, R]):
             name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running
         )
         if name in self._series and self._series[name].schedule.text != series.schedule.text:
-            log.error(
-                "workflow %r has two schedules for the series %r, and only the last one applies; "
-                "give each its own name",
-                self.name,
-                name,
+            raise Invalid(
+                f"workflow {self.name!r} already has another schedule for the series {name!r}; "
+                "give each schedule its own name, or remove the earlier call of every()"
             )
         self._series[name] = series
 

@@ -39,7 +39,7 @@ from .._concurrency.parking import parked
 from .._concurrency.tasks import branch_of_caller
 from .._journal import functions
 from .._journal.claim import log
-from .._journal.failure import describe, message_of, pack_error, unpack_error
+from .._journal.failure import check_error_class, describe, message_of, pack_error, unpack_error
 from .._journal.journal import result_of
 from ..stopped import Stopped, Unwound
 from . import contract, stream
@@ -599,6 +599,11 @@ class Step:
         if has_result(record):
             return execution.restore("result", record)
         error, recorded = self._error, record["error"]
+        if error is None:
+            try:
+                check_error_class(recorded)
+            except Invalid as ambiguity:
+                execution.fail(ambiguity)
         # A replay raises the recorded error, whose message has secrets removed. If the original
         # error's message differs, raise the recorded error now too, so that both behave alike.
         if error is None or message_of(error) != execution.values.unpack("message", recorded):

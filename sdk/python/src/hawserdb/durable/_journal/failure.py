@@ -9,21 +9,19 @@ import contextlib
 import enum
 import io
 import json
-import logging
 import types
 import urllib.error
 from collections.abc import Iterator
 from typing import Any, cast
 
 from ..._base.errors import Invalid
-from ..._base.names import find_class, find_moved_classes, name_of
+from ..._base.names import exported, find_class, find_moved_classes, name_of
 from ..._base.scrub import HIDDEN, MAX_TEXT, SECRET_NAME, scrub
 from ..._codec.values import Values, printable
 from ..._engine.records import ErrorRecord
 
-log = logging.getLogger("hawserdb")
-
 MAX_DEPTH = 4  # max nesting of errors that are attributes or causes of other errors
+STAND_IN = "_hawser_stand_in"  # marks a class that unpack_error has created
 
 
 def _scrub_part(name: str, value: Any) -> Any:
@@ -111,6 +109,26 @@ def members_of(error: BaseException) -> tuple[BaseException, ...]:
     return error.exceptions if isinstance(error, BaseExceptionGroup) else ()
 
 
+def check_error_class(kept: ErrorRecord) -> None:
+    """Raise Invalid if a deploy has moved the class of a recorded error, and several classes fit.
+
+    No ``except`` clause for the right class would match the restored error. The members of an
+    exception group are checked too, but not an error's cause, which selects no clause.
+    """
+    for member in kept.get("members", ()):
+        check_error_class(member)
+    for index, name in enumerate(kept["classes"]):
+        candidates = _candidates(name, kept["classes"][index + 1 :])
+        if len(candidates) > 1:
+            names, module = " or ".join(sorted(map(name_of, candidates))), name.partition(":")[0]
+            raise Invalid(
+                f"the class {name} of a recorded error may have moved to {names}; "
+                f"import the correct class in module {module}, and load that module"
+            )
+        if candidates:
+            return
+
+
 def unpack_error(kept: ErrorRecord) -> BaseException:
     """Return an error like the recorded one.
 
@@ -122,10 +140,15 @@ def unpack_error(kept: ErrorRecord) -> BaseException:
     attributes = values.unpack("attributes", kept, strict=False)
     attributes |= {name: unpack_error(inner) for name, inner in kept.get("errors", {}).items()}
     module, _, name = kept["classes"][0].partition(":")
-    body = {"__module__": module, "__qualname__": name, "__str__": lambda _: message}
+    body = {
+        "__module__": module,
+        "__qualname__": name,
+        "__str__": lambda _: message,
+        STAND_IN: True,
+    }
     for index, recorded in enumerate(kept["classes"]):
-        kind = find_class(recorded) or _moved_class(recorded, kept["classes"][index + 1 :])
-        if not kind or not issubclass(kind, BaseException):
+        candidates = _candidates(recorded, kept["classes"][index + 1 :])
+        if len(candidates) != 1 or not issubclass(kind := candidates[0], BaseException):
             continue
         with contextlib.suppress(Exception):
             error = _make(kind, kept, attributes)
@@ -136,12 +159,18 @@ def unpack_error(kept: ErrorRecord) -> BaseException:
     return Exception(message)
 
 
-def _moved_class(name: str, following: list[str]) -> type | None:
-    """Return the error class that a deploy has moved to another module, if exactly one fits.
+def _candidates(name: str, following: list[str]) -> list[type]:
+    """Return the error class with a recorded name, or the classes to which it may have moved.
 
-    The class must have the recorded name, and its base classes must appear in ``following``,
+    A moved class must have the recorded name, and its base classes must appear in ``following``,
     the recorded names of the base classes.
     """
+    found: object = find_class(name)
+    if isinstance(found, type) and STAND_IN in vars(found):
+        base = found.__bases__[0]
+        found = base if name_of(base) == name else exported(name)
+    if isinstance(found, type):
+        return [found]
     bases = [base.partition(":")[2] for base in following]
 
     def fits(cls: type) -> bool:
@@ -149,20 +178,12 @@ def _moved_class(name: str, following: list[str]) -> type | None:
         remaining = iter(bases)
         return (
             issubclass(cls, BaseException)
+            and STAND_IN not in vars(cls)
             and own[:1] == bases[:1]
             and all(base in remaining for base in own)
         )
 
-    candidates = [cls for cls in find_moved_classes(name) if fits(cls)]
-    if len(candidates) > 1:
-        log.warning(
-            "error class %s may have moved to %s, so the error is restored as its base class; "
-            "import the right class in module %s",
-            name,
-            " or ".join(sorted(map(name_of, candidates))),
-            name.partition(":")[0],
-        )
-    return candidates[0] if len(candidates) == 1 else None
+    return [cls for cls in find_moved_classes(name) if fits(cls)]
 
 
 def _make(kind: Any, kept: ErrorRecord, attributes: dict[str, Any]) -> BaseException:
