@@ -241,8 +241,8 @@ func (a *argParser) envFlags(getenv func(string) string) []string {
 	for _, f := range a.leaf.Flags {
 		name := f.Names()[0]
 		variable := cmdutil.EnvVarName(a.leaf, name)
-		ofArchive := cmdutil.ArchiveEnvFlags[name] && a.leaf.Name != "server"
-		if variable == "" || a.set[name] || !cmdutil.GlobalEnvFlags[name] && !ofArchive {
+		isServerSetting := a.leaf.Name == "server" && !cmdutil.GlobalEnvFlags[name]
+		if variable == "" || a.set[name] || isServerSetting {
 			continue
 		}
 		if value := cmdutil.ParseEnvValue(f, getenv(variable)); value != "" {

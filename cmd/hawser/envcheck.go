@@ -24,7 +24,7 @@ const envPrefix = "HAWSER_"
 func envWarnings(environment []string) (lines []string) {
 	known := []string{cmdutil.EnvFence, cmdutil.EnvAgent, cmdutil.EnvLock, cmdutil.EnvInstance, cmdutil.EnvEffectKey, recovery.EnvBuild, recovery.EnvShed, "HAWSER_TOKEN", "HAWSER_URL"}
 	server := &cli.Command{Name: "server"} // the server has the global flags and its own
-	for _, flags := range []map[string]bool{cmdutil.GlobalEnvFlags, servercmd.Settings} {
+	for _, flags := range []map[string]bool{cmdutil.GlobalEnvFlags, servercmd.Settings, {cmdutil.FlagAllUsers: true}} {
 		for flag := range flags {
 			known = append(known, cmdutil.EnvVarName(server, flag))
 		}

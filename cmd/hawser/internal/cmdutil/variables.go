@@ -41,14 +41,14 @@ var (
 // IsInternalServerFlag reports whether flag is a hidden flag that only a parent process passes to "hawser
 // server". Such a flag is no setting.
 func IsInternalServerFlag(flag string) bool {
-	return flag == FlagStopWithStdin || flag == FlagTestClock || flag == FlagDemo
+	return flag == FlagStopWithStdin || flag == FlagTestClock || flag == FlagDemo || flag == FlagOwnUser
 }
 
 // EnvVarName returns the environment variable for one of a command's flags, or "" if the flag
 // has none. The name is HAWSER_ followed by the flag name in upper case.
 func EnvVarName(command *cli.Command, flag string) string {
 	ofServer := command.Name == "server" && !IsInternalServerFlag(flag)
-	if !GlobalEnvFlags[flag] && !ArchiveEnvFlags[flag] && !ofServer {
+	if !GlobalEnvFlags[flag] && !ArchiveEnvFlags[flag] && !ofServer && flag != FlagAllUsers {
 		return ""
 	}
 	return "HAWSER_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))

@@ -76,7 +76,7 @@ func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) er
 	if err != nil {
 		return err
 	}
-	local, err := newLocalCluster(dir, nodes, demoNodes, "--"+cmdutil.FlagDemo)
+	local, err := newLocalCluster(dir, nodes, demoNodes, append(OwnUserArguments(ctx), "--"+cmdutil.FlagDemo)...)
 	if err != nil {
 		return err
 	}

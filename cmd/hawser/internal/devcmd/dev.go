@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/proc/sockowner"
 )
 
 // logTail is the number of bytes that dev prints of a log that it is about to delete.
@@ -33,6 +35,9 @@ happens. Node 1 uses the ports 7420 (clients), 7421 (peers), 7422 (gossip) and 7
 (HTTP). Node 2 adds 10 to each port, node 3 adds 20, and so on. With --data-dir the
 cluster keeps its data for the next start. Without --data-dir nothing is kept.
 
+On Linux, the nodes serve only your own user and root, unless you add --all-users.
+On other systems, every user of the machine has full access.
+
 With --test-clock, a test can move the cluster's time forward with
 POST /v1/clock/advance. The flag requires one node and no --data-dir.
 
@@ -44,6 +49,7 @@ Examples:
 			&cli.StringFlag{Name: "data-dir", Usage: "store all data in `DIR`"},
 			&cli.IntFlag{Name: "base-port", Value: localcluster.DefaultBasePort, Usage: "client `PORT` of the first node"},
 			&cli.BoolFlag{Name: cmdutil.FlagTestClock, Usage: "let tests move the cluster's time forward"},
+			&cli.BoolFlag{Name: cmdutil.FlagAllUsers, Usage: "give every user of this machine full access"},
 			servercmd.OriginFlag(),
 		},
 		Action: func(c *cli.Context) error {
@@ -73,6 +79,13 @@ func runDev(env *cmdutil.Env, c *cli.Context, dir string) error {
 		return err
 	}
 	var args []string
+	if !c.Bool(cmdutil.FlagAllUsers) && runtime.GOOS == "linux" {
+		if _, err := sockowner.New(c.Context); err != nil {
+			return cmdutil.WithHint(fmt.Errorf("cannot restrict the cluster to your user: %w", err),
+				"add --%s, or set HAWSER_ALL_USERS=true, to give every user of this machine full access", cmdutil.FlagAllUsers)
+		}
+		args = append(args, "--"+cmdutil.FlagOwnUser)
+	}
 	for _, origin := range origins {
 		args = append(args, "--"+cmdutil.FlagHTTPOrigin+"="+origin)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/proc/sockowner"
 )
 
 // startTimeout limits the wait until all nodes of a local cluster are ready.
@@ -58,6 +59,15 @@ func newLocalCluster(dir string, nodes []localcluster.Node, voters int, args ...
 	return localcluster.NewCluster(localcluster.Config{
 		Path: self, Nodes: nodes, BootstrapNodes: voters, SecretFile: secret, Args: args, Env: nodeEnvironment(os.Environ()),
 	}), nil
+}
+
+// OwnUserArguments returns the arguments that restrict a node to this user and root. It returns none if
+// the system cannot identify the user of a connection.
+func OwnUserArguments(ctx context.Context) []string {
+	if _, err := sockowner.New(ctx); err != nil {
+		return nil
+	}
+	return []string{"--" + cmdutil.FlagOwnUser}
 }
 
 // checkLocal rejects a directory that holds a cluster of a different size.

@@ -100,6 +100,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagTraceTo, Usage: "send the spans of traced calls to the OpenTelemetry collector at `URL`"},
 		&cli.BoolFlag{Name: cmdutil.FlagStopWithStdin, Hidden: true, Usage: "stop gracefully when stdin is closed"},
 		&cli.BoolFlag{Name: cmdutil.FlagTestClock, Hidden: true, Usage: "run as the temporary node of \"hawser dev --test-clock\""},
+		&cli.BoolFlag{Name: cmdutil.FlagOwnUser, Hidden: true, Usage: "accept only connections of this user and root"},
 		&cli.BoolFlag{Name: cmdutil.FlagDemo, Hidden: true, Usage: "run as a temporary node of \"hawser demo\""},
 	}
 }

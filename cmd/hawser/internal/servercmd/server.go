@@ -84,6 +84,14 @@ func runServer(env *cmdutil.Env, c *cli.Context) error {
 		return err
 	}
 	defer endTraces()
+	if c.Bool(cmdutil.FlagOwnUser) {
+		ports, err := newOwnUserPorts(ctx, cfg.Logger)
+		if err != nil {
+			return err
+		}
+		defer ports.close()
+		cfg.Tuning.Ports = ports
+	}
 	if c.Bool(cmdutil.FlagStopWithStdin) {
 		go func() { // runs until the process exits, because a read from stdin cannot be canceled
 			_, _ = io.Copy(io.Discard, env.Stdin)

@@ -152,7 +152,7 @@ func testRestore(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive) (err err
 	if err != nil {
 		return err
 	}
-	local, err := devcmd.NewLocalCluster(dir, nodes, cmdutil.KeyArguments(c)...)
+	local, err := devcmd.NewLocalCluster(dir, nodes, append(devcmd.OwnUserArguments(c.Context), cmdutil.KeyArguments(c)...)...)
 	if err != nil {
 		return err
 	}
