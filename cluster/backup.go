@@ -53,6 +53,8 @@ type Backup struct {
 	// EncryptionKeyFile is the file with the key that encrypts the backups. If it is empty, the
 	// backups use the node's encryption key, if the node has one.
 	EncryptionKeyFile string
+	// Deferred delays all backups until [Node.AllowBackups] is called.
+	Deferred bool
 }
 
 // Validate returns an error if the intervals are invalid.
@@ -157,7 +159,7 @@ func (n *Node) AbandonFlush() { n.backups.AbandonFlush() }
 // writeLastIncrement backs up the latest changes of a single node that is stopping. In a cluster, the
 // other nodes do that.
 func (n *Node) writeLastIncrement(ctx context.Context) {
-	if len(n.replica.Configuration().Servers) != 1 {
+	if len(n.replica.Configuration().Servers) != 1 || n.defersBackups() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastIncrementTimeout)
@@ -278,7 +280,7 @@ func (n *Node) backupRank() (before int, eligible bool) {
 	})
 	before = slices.IndexFunc(servers, func(s membership.Server) bool { return s.ID == n.id })
 	awaitsRestore := n.cfg.AwaitArchive && info.Revision == 0 // a backup before the restore would make an empty archive the newest archive
-	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing && !awaitsRestore
+	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing && !awaitsRestore && !n.defersBackups()
 }
 
 // announceArchiveSize gives the backup destination the size of the store, as an estimate of the size

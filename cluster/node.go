@@ -156,6 +156,8 @@ type Node struct {
 	compactor  *gc.Compactor
 	// backups is nil if no backup destination is configured.
 	backups *backup.Schedule
+	// areBackupsAllowed is set by [Node.AllowBackups].
+	areBackupsAllowed atomic.Bool
 
 	// The following fields monitor the node.
 

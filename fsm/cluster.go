@@ -70,8 +70,10 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	case tx.State.Cluster == none:
 		tx.State.Cluster, tx.State.Generation = l.ClusterID, l.Generation
 	case tx.State.Cluster != l.ClusterID:
-		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "leader start", l.Node,
-			"the node belongs to cluster %x, but the data belongs to cluster %x", l.ClusterID, tx.State.Cluster))
+		if isSeparated, err := isSeparatedFrom(tx, l.ClusterID); err != nil || !isSeparated {
+			return tx.RefuseOr(hawser.Errorf(hawser.CodeRefused, "leader start", l.Node,
+				"the node belongs to cluster %x, but the data belongs to cluster %x", l.ClusterID, tx.State.Cluster), err)
+		}
 	}
 	before := tx.State.LeaderNode
 	tx.State.LeaderTerm, tx.State.LeaderNode = l.Term, l.Node

@@ -193,3 +193,32 @@ func TestSucceed_KeepsKeysOfEarlierLevels(t *testing.T) {
 		fsm.CheckStore(t, i.m)
 	}
 }
+
+// Claim: a separated copy has a new ID and replaces no cluster. It keeps its generation and its keys, and
+// accepts leaders only from its own node.
+func TestSeparate(t *testing.T) {
+	first := newCluster(t, 1, fsm.MaxLevel)
+	want := first.newKey()
+	i := restoreCluster(t, 2, fullBackup(t, first.m), true)
+	i.must(&fsm.Continue{Cluster: [16]byte{1}})
+	generation := i.m.Info().Generation
+	for id := byte(3); id <= 4; id++ {
+		i.must(&fsm.Separate{Cluster: [16]byte{id}, NodeCluster: [16]byte{2}})
+		i.must(&fsm.LeaderStart{Term: uint64(id), Node: "n1-aaaaaaaa", ClusterID: [16]byte{2}, Generation: 1})
+		h := fullBackup(t, i.m).Header()
+		if h.ClusterID != [16]byte{id} || h.Continues != [16]byte{} || h.Generation != generation {
+			t.Errorf("got the header %+v, want cluster %d in generation %d without a predecessor", h, id, generation)
+		}
+		if got := i.newKey(); got != want {
+			t.Errorf("got the key %s, want %s", got, want)
+		}
+	}
+	foreign := &fsm.LeaderStart{Term: 9, Node: "n2-aaaaaaaa", ClusterID: [16]byte{1}, Generation: 1}
+	if err := i.apply(foreign)[0].Err; !errors.Is(err, hawser.ErrRefused) {
+		t.Errorf("a foreign leader: got %v, want a refusal", err)
+	}
+	if err := i.apply(&fsm.Separate{})[0].Err; !errors.Is(err, hawser.ErrInvalid) {
+		t.Errorf("without ids: got %v, want invalid", err)
+	}
+	fsm.CheckStore(t, i.m)
+}

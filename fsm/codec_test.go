@@ -104,6 +104,7 @@ var (
 		&effect.ForgetEffects{Agent: sampleSave.Agent, Version: 300, Fence: 1 << 40, Generation: 300},
 		&claim.ClaimFree{Lease: sampleLease, Namespace: "n", Names: []string{"a", "crew/b"}, Generation: 300},
 		&Continue{Cluster: [16]byte{8, 15: 9}},
+		&Separate{Cluster: [16]byte{8, 15: 9}, NodeCluster: [16]byte{7, 15: 6}},
 		&history.Remove{Agent: sampleSave.Agent, Numbers: []uint64{3, 300}},
 		&history.Expire{Agent: sampleSave.Agent, Head: 300, Stamp: 7, Nonce: hawser.Nonce{5}},
 		&history.SetRetention{Namespace: "default", Rules: &hawser.Retention{KeepLast: 1, ExpireAfter: 1 << 60}},

@@ -132,6 +132,7 @@ var commandTypes = [...]struct {
 	87: {table.Level8, newCommand[twophase.PermitCommit]},
 	88: {table.Level11, newCommand[claim.ReportStepError]},
 	89: {table.Level11, newCommand[history.SendTagging]},
+	90: {table.Level11, newCommand[Separate]},
 }
 
 func newCommand[T any, P interface {

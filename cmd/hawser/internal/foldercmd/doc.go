@@ -9,6 +9,7 @@
 //	owner          names the process that uses the folder, and has its heartbeat
 //	address        the node's addresses, present only while the node accepts clients
 //	token          the administrator's token
+//	location       where the node has run, so that it notices a move or a copy
 //	node.log       the node's log; node.log.1 is the previous part
 //	data/          the node's data directory
 //

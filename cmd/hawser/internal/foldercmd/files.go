@@ -25,13 +25,14 @@ import (
 
 // Names of the files and directories inside a Hawser folder. The package comment describes them.
 const (
-	markerFile  = folder.MarkerFile
-	lockFile    = "node.lock"
-	ownerFile   = "owner"
-	addressFile = "address"
-	tokenFile   = "token"
-	logFile     = "node.log"
-	dataDir     = "data"
+	markerFile   = folder.MarkerFile
+	lockFile     = "node.lock"
+	ownerFile    = "owner"
+	addressFile  = "address"
+	tokenFile    = "token"
+	locationFile = "location"
+	logFile      = "node.log"
+	dataDir      = "data"
 )
 
 // format is the content of the marker file.

@@ -168,7 +168,7 @@ func (r backupReader) choose(store backupstore.Place) (backupstore.File, error) 
 	if fork, ok := errors.AsType[*backupstore.ForkError](err); ok && fork.IsOneCluster() {
 		return choice.File, cmdutil.UsageErrorf("%v; specify one of these files, or move the files of the other copy elsewhere", err)
 	} else if ok {
-		return choice.File, cmdutil.UsageErrorf("%v; choose one with --%s ID, or specify its last file", err, flagFromCluster)
+		return choice.File, cmdutil.UsageErrorf("%v; choose one with --%s ID, or specify its last file (a moved or copied folder is a new cluster)", err, flagFromCluster)
 	}
 	if errors.Is(err, backupstore.ErrNoBackup) {
 		if dir := findDataDirectory(store); dir != "" {
