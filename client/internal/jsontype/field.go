@@ -53,23 +53,10 @@ func IsProtobuf(t reflect.Type) bool {
 // NameOf returns the JSON name of a [Named] field.
 func NameOf(f reflect.StructField) string { return cmp.Or(tagName(f), f.Name) }
 
-// tagName returns the name in a field's tag. It is empty if the tag has no valid name.
+// tagName returns the name in a field's tag, which is empty if the tag has no valid name. Of a name with a
+// quote or backslash, encoding/json uses only the identifier at the start.
 func tagName(f reflect.StructField) string {
 	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-	if isV2 {
-		return nameInV2(name)
-	}
-	isInvalid := func(r rune) bool {
-		return !isLetterOrDigit(r) && !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", r)
-	}
-	if strings.ContainsFunc(name, isInvalid) {
-		return ""
-	}
-	return name
-}
-
-// nameInV2 returns name if it has no quote or backslash, and otherwise the identifier at its start.
-func nameInV2(name string) string {
 	if !strings.ContainsAny(name, "\\'\"`") {
 		return name
 	}
@@ -86,7 +73,7 @@ func isLetterOrDigit(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigi
 // a map or raw JSON value that collects the unknown members.
 func hasEmbedOption(f reflect.StructField) bool {
 	options := strings.Split(f.Tag.Get("json"), ",")[1:]
-	if !isV2 || !slices.Contains(options, "embed") {
+	if !slices.Contains(options, "embed") {
 		return false
 	}
 	t := Indirect(f.Type)

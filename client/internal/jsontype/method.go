@@ -9,24 +9,10 @@ import (
 	"reflect"
 )
 
-// appender has only a method that encoding/json ignores before Go 1.27.
-type appender struct{}
-
-func (appender) AppendText(text []byte) ([]byte, error) { return text, nil }
-
-// isV2 is set if encoding/json uses encoding/json/v2. GOEXPERIMENT can override a release's default.
-var isV2 = func() bool {
-	data, err := json.Marshal(appender{})
-	return err == nil && string(data) == `""`
-}()
-
 // HasEncoder reports whether the method set of t has a method with which encoding/json encodes a value.
 func HasEncoder(t reflect.Type) bool {
 	if implements[json.Marshaler](t) || implements[encoding.TextMarshaler](t) {
 		return true
-	}
-	if !isV2 {
-		return false
 	}
 	method, ok := t.MethodByName("MarshalJSONTo")
 	return (ok && takesStream(method, "Encoder")) || implements[encoding.TextAppender](t)
@@ -49,7 +35,7 @@ func HasJSONDecoder(t reflect.Type) bool {
 func implements[I any](t reflect.Type) bool { return t.Implements(reflect.TypeFor[I]()) }
 
 // takesStream reports whether the last parameter of a method points to the named type of
-// encoding/json/jsontext. A build with GOEXPERIMENT=nojsonv2 cannot import that package.
+// encoding/json/jsontext.
 func takesStream(method reflect.Method, name string) bool {
 	count := method.Type.NumIn()
 	if count == 0 {

@@ -1,8 +1,6 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build goexperiment.jsonv2
-
 package payload
 
 import (

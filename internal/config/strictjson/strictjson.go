@@ -15,13 +15,14 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/hawserdb/hawser/internal/config"
 )
@@ -49,109 +50,106 @@ func Decode(text []byte, into any, unknown Unknown) (isSet bool, err error) {
 	if unknown == RefuseUnknown {
 		decoder.DisallowUnknownFields()
 	}
-	switch err := decoder.Decode(into); {
-	case errors.Is(err, io.ErrUnexpectedEOF):
-		return false, errors.New("unexpected end of JSON")
-	case err != nil:
-		return false, errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	if err := decoder.Decode(into); err != nil {
+		return false, explain(err)
 	}
 	if rest := bytes.Trim(text[decoder.InputOffset():], spaces); len(rest) > 0 {
 		return false, fmt.Errorf("unexpected data after the value: %.20q", rest)
 	}
-	s, t := scanner{text}, reflect.TypeOf(into).Elem()
-	if s.peek() == 'n' {
+	tokens := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowInvalidUTF8(true)) // check rejects surrogates only in exact fields
+	t := reflect.TypeOf(into).Elem()
+	switch tokens.PeekKind() {
+	case 'n':
+		if t.Kind() == reflect.Pointer { // null is a valid value
+			return false, nil
+		}
 		return false, checkRequired(fieldsOf(t), nil)
+	case '{':
+		isSet, err = checkObject(tokens, t)
+	default:
+		isSet, err = true, check(tokens, t, false)
 	}
-	return s.value(t, false)
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && errors.Is(err, jsontext.ErrDuplicateName) {
+		err = duplicate(syntax.JSONPointer.LastToken())
+	}
+	return isSet, err
 }
 
 const spaces = " \t\r\n"
 
-// scanner walks valid JSON together with the type that it was decoded into.
-type scanner struct{ rest []byte }
-
-// peek skips spaces and separators, and returns the next byte.
-func (s *scanner) peek() byte {
-	s.rest = bytes.TrimLeft(s.rest, spaces+",:")
-	return s.rest[0]
+// explain rewrites an error of encoding/json for the author of the text.
+func explain(err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("unexpected end of JSON")
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		text := fmt.Sprintf("cannot unmarshal %s into the field %s of type %s", wrong.Value, wrong.Field, wrong.Type)
+		if wrong.Err != nil {
+			text += ": " + wrong.Err.Error()
+		}
+		return errors.New(text)
+	}
+	return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 }
 
-// value checks the next JSON value, and reports whether that value sets anything. t is the Go type
-// that the value was decoded into, or nil if that type is unknown.
-func (s *scanner) value(t reflect.Type, isExact bool) (isSet bool, err error) {
-	for t != nil && t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	first := s.peek()
-	switch first {
+func duplicate(key string) error { return fmt.Errorf("duplicate key %.40q", key) }
+
+// check reads the next value, which was decoded into the type t. t is nil if that type is unknown.
+func check(tokens *jsontext.Decoder, t reflect.Type, isExact bool) error {
+	switch tokens.PeekKind() {
 	case '{':
-		return s.object(t)
+		_, err := checkObject(tokens, t)
+		return err
 	case '[':
-		for s.rest = s.rest[1:]; err == nil && s.peek() != ']'; {
-			_, err = s.value(elementOf(t), isExact)
+		if _, err := tokens.ReadToken(); err != nil {
+			return err
 		}
-		if err == nil {
-			s.rest = s.rest[1:]
-		}
-	case '"':
-		if quoted := s.quoted(); isExact && hasLoneSurrogate(quoted) {
-			err = fmt.Errorf("%.80s contains an unpaired surrogate, which is not valid in UTF-8", quoted)
-		}
-	default:
-		s.rest = bytes.TrimLeft(s.rest, "0123456789+-.Eaeflnrstu")
-	}
-	return first != 'n', err
-}
-
-func (s *scanner) object(t reflect.Type) (isSet bool, err error) {
-	fields, seen := fieldsOf(t), map[string]bool{} // seen has an entry for each key read so far, which is false if the key's value was null
-	for s.rest = s.rest[1:]; s.peek() != '}'; {
-		f := field{name: unquote(s.quoted()), typ: elementOf(t)}
-		for _, known := range fields {
-			if strings.EqualFold(known.name, f.name) {
-				f = known
+		for tokens.PeekKind() != ']' {
+			if err := check(tokens, elementOf(t), isExact); err != nil {
+				return err
 			}
 		}
-		if _, isTwice := seen[f.name]; isTwice {
-			return false, fmt.Errorf("duplicate key %.40q", f.name)
+		_, err := tokens.ReadToken()
+		return err
+	}
+	value, err := tokens.ReadValue()
+	if err == nil && isExact && !value.IsValid() {
+		return fmt.Errorf("%.80s contains an unpaired surrogate, which is not valid in UTF-8", value)
+	}
+	return err
+}
+
+// checkObject is like check for an object. It reports whether any key has a value other than null.
+func checkObject(tokens *jsontext.Decoder, t reflect.Type) (isSet bool, _ error) {
+	if _, err := tokens.ReadToken(); err != nil {
+		return false, err
+	}
+	fields := fieldsOf(t)
+	seen := map[string]bool{} // the fields read so far; an entry is false if the field's value was null
+	for tokens.PeekKind() != '}' {
+		key, err := tokens.ReadToken()
+		if err != nil {
+			return false, err
 		}
-		seen[f.name] = s.peek() != 'n'
-		isSet = isSet || seen[f.name]
-		if _, err := s.value(f.typ, f.isExact); err != nil {
+		name := key.String()
+		hasValue := tokens.PeekKind() != 'n'
+		isSet = isSet || hasValue
+		f := field{typ: elementOf(t)}
+		if i := slices.IndexFunc(fields, func(known field) bool { return strings.EqualFold(known.name, name) }); i >= 0 {
+			f = fields[i]
+			if _, isTwice := seen[f.name]; isTwice {
+				return false, duplicate(f.name)
+			}
+			seen[f.name] = hasValue
+		}
+		if err := check(tokens, f.typ, f.isExact); err != nil {
 			return false, err
 		}
 	}
-	s.rest = s.rest[1:]
+	if _, err := tokens.ReadToken(); err != nil {
+		return false, err
+	}
 	return isSet, checkRequired(fields, seen)
-}
-
-// quoted consumes and returns the next string, including its quotes.
-func (s *scanner) quoted() []byte {
-	end := 1
-	for ; s.rest[end] != '"'; end++ {
-		if s.rest[end] == '\\' {
-			end++
-		}
-	}
-	quoted := s.rest[:end+1]
-	s.rest = s.rest[end+1:]
-	return quoted
-}
-
-func unquote(quoted []byte) string {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return string(quoted[1 : len(quoted)-1])
-	}
-	var text string
-	_ = json.Unmarshal(quoted, &text) // cannot fail, because the JSON was validated
-	return text
-}
-
-// hasLoneSurrogate reports whether decoding quoted produces a U+FFFD that is not in the input.
-func hasLoneSurrogate(quoted []byte) bool {
-	const replacement = string(utf8.RuneError)
-	decoded := strings.Count(unquote(quoted), replacement)
-	return decoded > 0 && decoded > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`))
 }
 
 // field describes a struct field for JSON decoding.
@@ -166,7 +164,7 @@ var fieldCache sync.Map
 
 // fieldsOf returns the fields of a struct, and nil for any other type.
 func fieldsOf(t reflect.Type) []field {
-	if t == nil || t.Kind() != reflect.Struct {
+	if t = indirect(t); t == nil || t.Kind() != reflect.Struct {
 		return nil
 	}
 	cached, _ := fieldCache.Load(t)
@@ -186,10 +184,17 @@ func fieldsOf(t reflect.Type) []field {
 
 // elementOf returns the type of the elements of a slice or map, and nil for any other type.
 func elementOf(t reflect.Type) reflect.Type {
-	if t == nil || t.Kind() != reflect.Slice && t.Kind() != reflect.Map {
+	if t = indirect(t); t == nil || (t.Kind() != reflect.Slice && t.Kind() != reflect.Map) {
 		return nil
 	}
 	return t.Elem()
+}
+
+func indirect(t reflect.Type) reflect.Type {
+	for t != nil && t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t
 }
 
 func checkRequired(fields []field, isSet map[string]bool) error {

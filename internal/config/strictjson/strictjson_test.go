@@ -69,7 +69,7 @@ func TestDecode_ReportsWhetherAnythingIsSet(t *testing.T) {
 	}
 }
 
-// Claim: no text makes the scanner panic.
+// Claim: no text makes Decode panic.
 func FuzzDecode(f *testing.F) {
 	for text := range texts {
 		f.Add([]byte(text))
@@ -78,4 +78,13 @@ func FuzzDecode(f *testing.F) {
 		_, _ = Decode(text, new(order), IgnoreUnknown)
 		_, _ = Decode(text, new(any), IgnoreUnknown)
 	})
+}
+
+// Claim: an error names a field by its path, also in a struct type without a name.
+func TestDecode_NamesTheField(t *testing.T) {
+	var into struct{ Participants []struct{ Agent string } }
+	_, err := Decode([]byte(`{"participants":[{"agent":1}]}`), &into, RefuseUnknown)
+	if want := "cannot unmarshal number into the field participants.0.agent of type string"; err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
 }
