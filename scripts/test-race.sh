@@ -9,8 +9,6 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/lib/test-sizes.sh
 export LONG_TESTS=off
-out=$(mktemp)
-trap 'rm -f "$out"' EXIT
 
 detect() { # MODULE ARGUMENTS
 	# The detector needs cgo. The tag keeps Pebble from using a C library that takes minutes to compile,
@@ -20,19 +18,8 @@ detect() { # MODULE ARGUMENTS
 		-exec 'env GOGC=100 CGO_ENABLED=0 GORACE=atexit_sleep_ms=0' -skip '^TestDrill$' "${@:2}"
 }
 
-# In Go 1.26 the detector can crash, in several ways, when two processors run timers of one synctest
-# bubble at once. Bubbles with many timers therefore use one processor, as simtest.Run does. In the
-# others a crash is rare. Then, and only then, the package runs again on one processor.
-crash='^(SIG(SEGV|BUS): |unexpected fault address|runtime: g [0-9]+: unexpected return pc)|ThreadSanitizer: CHECK failed'
 tests() { # MODULE FLAG PACKAGES
-	detect "$@" 2>&1 | sed -u '/\[no test files\]$/d' | tee "$out" && return
-	local failed
-	failed=$(awk '$1 == "FAIL" && NF > 1 { print $2 }' "$out")
-	if [ -z "$failed" ] || grep -qE '^ *--- FAIL|DATA RACE|\[(build|setup) failed\]' "$out" || ! grep -qE "$crash" "$out"; then
-		return 1
-	fi
-	echo "Go's runtime has crashed, not a test: once more, on one processor"
-	detect "$1" "$2" -cpu 1 $failed
+	detect "$@" 2>&1 | sed -u '/\[no test files\]$/d'
 }
 
 starts_goroutines() { # MODULE: searches its own files, without the modules below it

@@ -5,7 +5,6 @@ package propose
 
 import (
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,7 +18,6 @@ const entryTime = 4 * time.Millisecond
 // paced runs test in virtual time, with a leader whose entries are applied after took.
 func paced(t *testing.T, took time.Duration, test func(t *testing.T, r *rig)) {
 	t.Helper()
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // works around a race detector problem; see scripts/test-race.sh
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.fullCommands = defaultFullCommands })
 		defer r.Close()
