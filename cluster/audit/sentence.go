@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/internal/telemetry/duration"
 )
 
 // Sentence returns a human-readable description of an event in the cluster's history. members holds
@@ -101,7 +102,7 @@ func describeAgentEvent(m *audit.Moment) string {
 		if why == claim.ReasonExpired {
 			why = "it sent no heartbeat"
 			if m.Since > 0 {
-				why += " for " + formatDuration(m.Time-m.Since)
+				why += " for " + elapsed(m.Since, m.Time)
 			}
 		}
 		text := audit.WithReason(who+" lost "+agent, why)
@@ -111,13 +112,13 @@ func describeAgentEvent(m *audit.Moment) string {
 		return text
 	case hawser.MomentTakenOver:
 		if m.Other == m.Instance {
-			return fmt.Sprintf("%s owns %s again, after %s without an owner", who, agent, formatDuration(m.Time-m.Since))
+			return fmt.Sprintf("%s owns %s again, after %s without an owner", who, agent, elapsed(m.Since, m.Time))
 		}
-		return fmt.Sprintf("%s took over %s from %s, after %s without an owner", who, agent, cmp.Or(m.Other, "somebody"), formatDuration(m.Time-m.Since))
+		return fmt.Sprintf("%s took over %s from %s, after %s without an owner", who, agent, cmp.Or(m.Other, "somebody"), elapsed(m.Since, m.Time))
 	case hawser.MomentWriteRefused:
 		text := fmt.Sprintf("%s was refused a %s of %s", who, m.Name, agent)
 		if m.Count > 1 {
-			text += fmt.Sprintf(", %d times in %s", m.Count, formatDuration(m.Until-m.Time))
+			text += fmt.Sprintf(", %d times in %s", m.Count, elapsed(m.Time, m.Until))
 		}
 		if m.Other == "" {
 			return text + ": the agent has no owner"
@@ -162,14 +163,8 @@ func after(m *audit.Moment) string {
 	if m.Since == 0 {
 		return ""
 	}
-	return ", after " + formatDuration(m.Time-m.Since)
+	return ", after " + elapsed(m.Since, m.Time)
 }
 
-// formatDuration rounds and formats a duration in nanoseconds.
-func formatDuration(ns int64) string {
-	d := max(time.Duration(ns), 0)
-	if d < 10*time.Second {
-		return d.Round(100 * time.Millisecond).String()
-	}
-	return d.Round(time.Second).String()
-}
+// elapsed formats the time between two timestamps in Unix nanoseconds.
+func elapsed(from, to int64) string { return duration.Format(time.Duration(to - from)) }

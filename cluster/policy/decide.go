@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/datadir"
+	"github.com/hawserdb/hawser/internal/telemetry/duration"
 )
 
 // Liveness is the state of a node according to gossip.
@@ -150,7 +151,7 @@ func Decide(in Input) Action {
 		c.note("a change of the configuration is under way")
 		return c.none()
 	case in.LeaderFor < in.Stabilise:
-		c.note("the leader is new: members are judged after %s", formatDuration(in.Stabilise))
+		c.note("the leader is new: members are judged after %s", duration.Format(in.Stabilise))
 		return c.none()
 	}
 	for _, rule := range []func(*clusterState) (Action, bool){retireVoter, trim, promote, spread, removeStandby} {
@@ -222,7 +223,7 @@ func (c *clusterState) addStandby(n Node) {
 		c.noteDisagreement(n, "standby")
 	case n.NeverVote:
 	case n.CloseFor < c.Stabilise || n.CloseFor == 0:
-		c.note("standby %s does not follow closely enough yet: %d entries behind, close for %s of %s", n.ID, n.Lag, formatDuration(n.CloseFor), formatDuration(c.Stabilise))
+		c.note("standby %s does not follow closely enough yet: %d entries behind, close for %s of %s", n.ID, n.Lag, duration.Format(n.CloseFor), duration.Format(c.Stabilise))
 	default:
 		c.ready = append(c.ready, n)
 	}
@@ -240,11 +241,11 @@ func (c *clusterState) noteDisagreement(n Node, role string) {
 	switch {
 	case n.Self:
 	case n.Silent > c.Stabilise:
-		c.note("%s %s has had no raft contact for %s, but gossip says it is %s: it is not taken for dead", role, n.ID, formatDuration(n.Silent), n.Gossip)
+		c.note("%s %s has had no raft contact for %s, but gossip says it is %s: it is not taken for dead", role, n.ID, duration.Format(n.Silent), n.Gossip)
 	case n.Silent > c.Fresh:
-		c.note("%s %s has had no raft contact for %s (gossip: %s); it is taken for dead after %s", role, n.ID, formatDuration(n.Silent), n.Gossip, formatDuration(c.Stabilise))
+		c.note("%s %s has had no raft contact for %s (gossip: %s); it is taken for dead after %s", role, n.ID, duration.Format(n.Silent), n.Gossip, duration.Format(c.Stabilise))
 	case n.Gossip == Dead || n.Gossip == Left:
-		c.note("gossip says that %s %s is %s, but raft had contact %s ago: nothing is done on gossip alone", role, n.ID, n.Gossip, formatDuration(n.Silent))
+		c.note("gossip says that %s %s is %s, but raft had contact %s ago: nothing is done on gossip alone", role, n.ID, n.Gossip, duration.Format(n.Silent))
 	}
 }
 
@@ -275,7 +276,7 @@ func retireVoter(c *clusterState) (Action, bool) {
 		return Action{}, false
 	}
 	action := Action{Kind: Demote, Node: dead.ID, Reason: fmt.Sprintf(
-		"voter %s has been dead for %s, and %d voters remain without it", dead.ID, formatDuration(dead.Silent), c.voters-1)}
+		"voter %s has been dead for %s, and %d voters remain without it", dead.ID, duration.Format(dead.Silent), c.voters-1)}
 	if next, ok := c.successor(dead); ok && !dead.gossips() {
 		action.Kind = Remove
 		action.Reason += "; it returned as " + next.ID
@@ -306,7 +307,7 @@ func promote(c *clusterState) (Action, bool) {
 		c.note("%s, and no standby is ready to be promoted", missing)
 		return Action{}, false
 	case c.isRefilling && c.UnchangedFor < c.Stabilise:
-		c.note("%s: a standby is promoted in %s, unless another voter is removed", missing, formatDuration(c.Stabilise-c.UnchangedFor))
+		c.note("%s: a standby is promoted in %s, unless another voter is removed", missing, duration.Format(c.Stabilise-c.UnchangedFor))
 		return Action{}, false
 	case c.reachable+1 < quorum(c.voters+1):
 		c.note("%s, but only %d of %d voters can be reached: one more voter would stop the cluster", missing, c.reachable, c.voters)
@@ -330,7 +331,7 @@ func (c *clusterState) choose() (Node, string) {
 		}
 	}
 	if len(c.deadVoters) > 0 {
-		return c.ready[0], fmt.Sprintf("; %s has been dead for %s", c.deadVoters[0].ID, formatDuration(c.deadVoters[0].Silent))
+		return c.ready[0], fmt.Sprintf("; %s has been dead for %s", c.deadVoters[0].ID, duration.Format(c.deadVoters[0].Silent))
 	}
 	return c.ready[0], ""
 }
@@ -346,7 +347,7 @@ func removeStandby(c *clusterState) (Action, bool) {
 	}
 	hasZones := c.votersHaveZones()
 	for _, dead := range c.deadStandbys {
-		state := fmt.Sprintf("standby %s has been dead for %s", dead.ID, formatDuration(dead.Silent))
+		state := fmt.Sprintf("standby %s has been dead for %s", dead.ID, duration.Format(dead.Silent))
 		isKept := hasZones || dead.NeverVote
 		isOverdue := dead.Silent > c.ForgetStandby
 		isFull := len(c.Nodes) >= datadir.MaxMembers
@@ -358,18 +359,11 @@ func removeStandby(c *clusterState) (Action, bool) {
 		case isKept:
 			c.note("%s; it stays a member until it returns, or until you run %s", state, hawser.Suggest("hawser cluster remove", []string{dead.ID}).InText())
 		default:
-			c.note("%s; it is removed after %s", state, formatDuration(c.ForgetStandby))
+			c.note("%s; it is removed after %s", state, duration.Format(c.ForgetStandby))
 		}
 	}
 	for _, dead := range c.deadVoters {
-		c.note("voter %s has been dead for %s", dead.ID, formatDuration(dead.Silent))
+		c.note("voter %s has been dead for %s", dead.ID, duration.Format(dead.Silent))
 	}
 	return Action{}, false
-}
-
-func formatDuration(d time.Duration) string {
-	if d < time.Second {
-		return d.Round(time.Millisecond).String()
-	}
-	return d.Round(time.Second).String()
 }

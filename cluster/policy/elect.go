@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/telemetry/duration"
 )
 
 const (
@@ -146,7 +148,7 @@ func (e ElectionInput) ineligibleReason() string {
 	case e.Role != Follower:
 		return "raft does already"
 	case e.Attempted && e.SinceAttempt < minCampaignInterval:
-		return fmt.Sprintf("it did %s ago", formatDuration(e.SinceAttempt))
+		return fmt.Sprintf("it did %s ago", duration.Format(e.SinceAttempt))
 	}
 	return ""
 }

@@ -6,6 +6,8 @@ package policy
 import (
 	"fmt"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/telemetry/duration"
 )
 
 // Thresholds for suspecting a leader. Several signals must agree. Raft's own timeouts are longer,
@@ -115,7 +117,7 @@ func (s LeaderView) Suspects() (suspects bool, reason string) {
 	case gossipGone && silent && s.Mute >= MuteAfter:
 		return true, fmt.Sprintf("gossip says it is %s, %s, and it does not answer", s.Gossip, s.contact())
 	case s.Quiet > SilentAfter && silent && s.Mute >= FrozenAfter:
-		return true, fmt.Sprintf("it has sent no gossip for %s, %s, and it does not answer", formatDuration(s.Quiet), s.contact())
+		return true, fmt.Sprintf("it has sent no gossip for %s, %s, and it does not answer", duration.Format(s.Quiet), s.contact())
 	case gossipGone && s.Poor() && s.Falters:
 		return true, fmt.Sprintf("gossip says it is %s, and pings wait for longer than %v", s.Gossip, FaltersAfter)
 	case s.Poor() && s.Falters:
@@ -123,7 +125,7 @@ func (s LeaderView) Suspects() (suspects bool, reason string) {
 	case gossipGone && silent:
 		return false, fmt.Sprintf("gossip says it is %s, %s; it is asked directly", s.Gossip, s.contact())
 	case gossipGone:
-		return false, fmt.Sprintf("gossip says it is %s, but raft had contact %s ago", s.Gossip, formatDuration(s.Silent))
+		return false, fmt.Sprintf("gossip says it is %s, but raft had contact %s ago", s.Gossip, duration.Format(s.Silent))
 	case silent && s.Mute >= MuteAfter:
 		return false, fmt.Sprintf("%s and it does not answer, but gossip says it is %s: raft's own timeout decides", s.contact(), s.Gossip)
 	}
@@ -134,7 +136,7 @@ func (s LeaderView) contact() string {
 	if !s.Heard {
 		return "raft never had contact"
 	}
-	return fmt.Sprintf("raft has had no contact for %s", formatDuration(s.Silent))
+	return fmt.Sprintf("raft has had no contact for %s", duration.Format(s.Silent))
 }
 
 // Agrees reports whether this node agrees with another node that suspects the given leader of the

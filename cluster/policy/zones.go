@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/hawserdb/hawser/internal/telemetry/duration"
 )
 
 // Placement holds the settings of a node that decide whether it should vote.
@@ -112,7 +114,7 @@ func trim(c *clusterState) (Action, bool) {
 	surplus := c.surplusVoter()
 	reason := fmt.Sprintf("the cluster has %d voters instead of %d, and zone %s has %d", c.voters, c.Wanted, surplus.Zone, c.zones[surplus.Zone])
 	if c.UnchangedFor < c.Stabilise {
-		c.note("%s: one of them becomes a standby in %s", reason, formatDuration(c.Stabilise-c.UnchangedFor))
+		c.note("%s: one of them becomes a standby in %s", reason, duration.Format(c.Stabilise-c.UnchangedFor))
 		return Action{}, false
 	}
 	return Action{Kind: Demote, Node: surplus.ID, Reason: reason}, true

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/metric"
+	"github.com/hawserdb/hawser/internal/telemetry/duration"
 )
 
 // History is the stored data of one agent that [Findings] examines.
@@ -95,7 +96,7 @@ func detectSilence(h History) (hawser.Finding, bool) {
 	usual, since := median(pauses), h.Versions[0].CreatedAt
 	if silence := h.Now.Sub(since); silence > max(cadenceFactor*usual, minSilence) {
 		return hawser.Finding{
-			Detector: hawser.DetectorCadence, Since: since, What: fmt.Sprintf("no save for %s; the agent used to save every %s", formatDuration(silence), formatDuration(usual)),
+			Detector: hawser.DetectorCadence, Since: since, What: fmt.Sprintf("no save for %s; the agent used to save every %s", duration.Format(silence), duration.Format(usual)),
 		}, true
 	}
 	return hawser.Finding{}, false
@@ -113,7 +114,7 @@ func detectRapidSaves(h History) (hawser.Finding, bool) {
 	}
 	return hawser.Finding{
 		Detector: hawser.DetectorCadence, Since: h.Versions[recentSample].CreatedAt,
-		What: fmt.Sprintf("the agent saves every %s; it used to save every %s", formatDuration(now), formatDuration(before)),
+		What: fmt.Sprintf("the agent saves every %s; it used to save every %s", duration.Format(now), duration.Format(before)),
 	}, true
 }
 
@@ -235,16 +236,6 @@ func detectBadVersions(h History) (hawser.Finding, bool) {
 		Detector: hawser.DetectorErrors, Since: bad[len(bad)-1].CreatedAt,
 		What: fmt.Sprintf("%d of the last %d versions are damaged, most recently version %d", len(bad), len(h.Versions), bad[0].Number),
 	}, true
-}
-
-// formatDuration formats a duration, rounded for display.
-func formatDuration(d time.Duration) string {
-	for _, unit := range []time.Duration{time.Second, 100 * time.Millisecond, time.Millisecond} {
-		if d >= 10*unit {
-			return d.Round(unit).String()
-		}
-	}
-	return d.Round(time.Microsecond).String()
 }
 
 func size(n int64) string {
