@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/app/unowned"
 )
 
 // sdk/python and sdk/typescript-langgraph store a LangGraph thread as one JSON header line followed
@@ -35,59 +36,44 @@ const (
 // program resumes the thread. The argument version must be the version that contains the question.
 func answerThread(ctx context.Context, c *client.Client, name string, version uint64, answer json.RawMessage) error {
 	a := c.Agent(name)
-	refuse := func(code hawser.Code, format string, args ...any) error {
-		return hawser.Errorf(code, "answer", name, format, args...)
-	}
-	info, err := a.Show(ctx)
-	if err != nil {
-		return err
-	}
-	restore, save := a.Restore, a.Save
-	if info.Fenced {
-		own, err := a.Claim(ctx, client.NoWait())
+	return unowned.Edit(ctx, a, func(head client.Checkpoint, save unowned.Save) error {
+		refuse := func(code hawser.Code, format string, args ...any) error {
+			return hawser.Errorf(code, "answer", name, format, args...)
+		}
+		if _, asks := head.Version.Labels[hawser.LabelAsks]; !asks || head.Version.Number != version {
+			return refuse(hawser.CodeNotFound, "version %d is not waiting for an answer", version)
+		}
+		if head.Version.ContentType != thread.ContentType {
+			return refuse(hawser.CodeRefused, "the agent is not a LangGraph thread; answer in the program that asked")
+		}
+		if _, isServed := head.Version.Labels[servedLabel]; isServed {
+			return refuse(hawser.CodeRefused, "the thread belongs to a LangGraph server; answer in its frontend, or start a run there with command.resume")
+		}
+		t, err := parseThread(head.State)
 		if err != nil {
-			return err
+			return refuse(hawser.CodeRefused, "%s", err)
 		}
-		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // if the release fails, the claim expires with its lease
-		restore, save = own.Restore, own.Save
-	}
-	head, err := restore(ctx, client.WithoutMessages())
-	if err != nil {
+		labels := maps.Clone(head.Version.Labels)
+		if t.ID != t.Newest { // the head version holds an older checkpoint, which received a late write
+			if t, labels, err = newestOf(ctx, a, t); err != nil {
+				return err
+			}
+		}
+		if err := t.resume(answer); err != nil {
+			return refuse(hawser.CodeRefused, "%s", err)
+		}
+		for _, key := range []string{hawser.LabelAsks, hawser.LabelLease, hawser.LabelQueue, hawser.LabelTopic, hawser.LabelCrashed} {
+			delete(labels, key)
+		}
+		delete(t.Labels, hawser.LabelAsks)
+		labels[answeredLabel] = "true"
+		state, err := t.pack()
+		if err != nil {
+			return fmt.Errorf("answer: %w", err)
+		}
+		_, err = save(ctx, state, client.Labels(labels), client.ContentType(thread.ContentType), client.Schema(head.Version.Schema))
 		return err
-	}
-	if _, asks := head.Version.Labels[hawser.LabelAsks]; !asks || head.Version.Number != version {
-		return refuse(hawser.CodeNotFound, "version %d is not waiting for an answer", version)
-	}
-	if head.Version.ContentType != thread.ContentType {
-		return refuse(hawser.CodeRefused, "the agent is not a LangGraph thread; answer in the program that asked")
-	}
-	if _, isServed := head.Version.Labels[servedLabel]; isServed {
-		return refuse(hawser.CodeRefused, "the thread belongs to a LangGraph server; answer in its frontend, or start a run there with command.resume")
-	}
-	t, err := parseThread(head.State)
-	if err != nil {
-		return refuse(hawser.CodeRefused, "%s", err)
-	}
-	labels := maps.Clone(head.Version.Labels)
-	if t.ID != t.Newest { // the head version holds an older checkpoint, which received a late write
-		if t, labels, err = newestOf(ctx, a, t); err != nil {
-			return err
-		}
-	}
-	if err := t.resume(answer); err != nil {
-		return refuse(hawser.CodeRefused, "%s", err)
-	}
-	for _, key := range []string{hawser.LabelAsks, hawser.LabelLease, hawser.LabelQueue, hawser.LabelTopic, hawser.LabelCrashed} {
-		delete(labels, key)
-	}
-	delete(t.Labels, hawser.LabelAsks)
-	labels[answeredLabel] = "true"
-	state, err := t.pack()
-	if err != nil {
-		return fmt.Errorf("answer: %w", err)
-	}
-	_, err = save(ctx, state, client.Labels(labels), client.ContentType(thread.ContentType), client.Schema(head.Version.Schema))
-	return err
+	})
 }
 
 // newestOf finds the newest checkpoint of a thread in the agent's earlier versions. It is needed

@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/stepping"
+	"github.com/hawserdb/hawser/internal/app/unowned"
 )
 
 // Ask sends a question to another agent and waits for the answer until ctx ends. The question is
@@ -151,33 +152,18 @@ func (t *Turn[S]) endAsking() {
 // exist. The answer has the label hawser.LabelManualAnswer.
 func Answer(ctx context.Context, c *client.Client, name string, number uint64, payload []byte) error {
 	a := c.Agent(name)
-	info, err := a.Show(ctx)
-	if err != nil {
-		return err
-	}
-	restore, save := a.Restore, a.Save
-	if info.Fenced {
-		own, err := a.Claim(ctx, client.NoWait())
-		if err != nil {
+	return unowned.Edit(ctx, a, func(cp client.Checkpoint, save unowned.Save) error {
+		for m, err := range a.Messages(ctx) {
+			if err != nil {
+				return err
+			}
+			if m.Number != number || m.Labels[hawser.LabelAnswerTo] == "" {
+				continue
+			}
+			_, err := save(ctx, cp.State, client.Consume(number), client.Answer(m, payload, client.Label(hawser.LabelManualAnswer, "true")),
+				client.Labels(cp.Version.Labels), client.ContentType(cp.Version.ContentType), client.Schema(cp.Version.Schema))
 			return err
 		}
-		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // if the release fails, the claim expires with its lease
-		restore, save = own.Restore, own.Save
-	}
-	cp, err := restore(ctx, client.WithoutMessages())
-	if err != nil {
-		return err
-	}
-	for m, err := range a.Messages(ctx) {
-		if err != nil {
-			return err
-		}
-		if m.Number != number || m.Labels[hawser.LabelAnswerTo] == "" {
-			continue
-		}
-		_, err := save(ctx, cp.State, client.Consume(number), client.Answer(m, payload, client.Label(hawser.LabelManualAnswer, "true")),
-			client.Labels(cp.Version.Labels), client.ContentType(cp.Version.ContentType), client.Schema(cp.Version.Schema))
-		return err
-	}
-	return hawser.Errorf(hawser.CodeNotFound, "answer", name, "message %d is not in the inbox or is not a question", number)
+		return hawser.Errorf(hawser.CodeNotFound, "answer", name, "message %d is not in the inbox or is not a question", number)
+	})
 }
