@@ -137,7 +137,7 @@ func Compare(older, newer Checkpoint) Diff {
 // CompareContext is like [Compare], but accepts [WholeValues], and fails if ctx ends.
 func CompareContext(ctx context.Context, older, newer Checkpoint, opts ...ReadOption) (Diff, error) {
 	limits := diff.Limits{Whole: showOptions(opts).wholeBytes}
-	from, to := config.PlainText(older.State), config.PlainText(newer.State)
+	from, to := stateAsUTF8(older.State), stateAsUTF8(newer.State)
 	r, err := diff.Compare(ctx, from, to, limits)
 	isConverted := !bytes.Equal(from, older.State) || !bytes.Equal(to, newer.State)
 	if err == nil && !r.JSON && isConverted { // ranges refer to the stored bytes
@@ -193,4 +193,15 @@ func editsFrom(changes []diff.Change) map[string][]Edit {
 
 func rangeFrom(r diff.Range) Range {
 	return Range{OldStart: r.Old.Start, OldEnd: r.Old.End, NewStart: r.New.Start, NewEnd: r.New.End}
+}
+
+// stateAsUTF8 converts a state to UTF-8 according to its byte order mark. It returns other states unchanged.
+func stateAsUTF8(state []byte) []byte {
+	if len(state) == 0 || state[0] < 0xef { // no mark begins with this byte, so avoid a copy of a large state
+		return state
+	}
+	if text, err := config.Decode(state); err == nil {
+		return text
+	}
+	return state
 }

@@ -157,7 +157,10 @@ func readAdminToken(files disk.FS, path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("initial administrator token: %w; create one with \"hawser cluster prepare\"", err)
 	}
-	token := config.Clean(string(text))
+	token, err := config.Token(string(text))
+	if err != nil {
+		return "", fmt.Errorf("initial administrator token: %s %w; create one with \"hawser cluster prepare\"", path, err)
+	}
 	if _, ok := auth.HashToken(token); !ok {
 		return "", fmt.Errorf("initial administrator token: %s must contain exactly one complete Hawser token; create one with \"hawser cluster prepare\"", path)
 	}

@@ -25,16 +25,13 @@ var (
 	randomKey = regexp.MustCompile(`^([[:xdigit:]]{32,}|[[:alnum:]+/_-]{43,}=+)\s*$`)
 )
 
-// Clean returns the value in the text of a variable or a small file. It decodes UTF-16, and removes a
-// byte order mark, comments, blank lines, and surrounding quotes and white space. A comment begins
+// Clean returns the value in a variable, or in the text that [Decode] returns for a small file. It removes a
+// UTF-8 byte order mark, comments, blank lines, and surrounding quotes and white space. A comment begins
 // with # or ; at the start of a line or after white space. Use [Text] for paths and commands,
 // which may contain these characters.
 func Clean(text string) string {
-	if strings.Contains(text, "\x00") {
-		text = strings.ReplaceAll(string(FromUTF16([]byte(text))), "\x00", "")
-	}
 	var lines []string
-	for line := range strings.FieldsFuncSeq(trimMark(text), func(r rune) bool { return r == '\r' || r == '\n' }) {
+	for line := range strings.FieldsFuncSeq(strings.TrimLeft(text, "\ufeff"), func(r rune) bool { return r == '\r' || r == '\n' }) {
 		line = strings.TrimSpace(line)
 		if match := quotedLine.FindStringSubmatch(line); match != nil {
 			line = match[1]
@@ -48,22 +45,32 @@ func Clean(text string) string {
 	return strings.TrimSpace(unquote(strings.Join(lines, "\n")))
 }
 
-// trimMark removes a leading byte order mark. It also removes a UTF-16 mark, which remains in the
-// text after "$(cat FILE)" has dropped the NUL bytes.
-func trimMark(text string) string {
-	return strings.TrimLeftFunc(text, func(r rune) bool { return r == '\ufeff' || r == utf8.RuneError })
+// CheckEncoding returns an error if value, a result of [Clean], looks like the remains of UTF-16. A shell
+// that reads such a file drops its NUL bytes, but keeps its mark.
+func CheckEncoding(value string) error {
+	if strings.IndexRune(value, utf8.RuneError) == 0 || strings.Contains(value, "\x00") {
+		return errUnmarked
+	}
+	return nil
 }
 
 // bearerPrefix matches the part of an HTTP header that precedes a token.
 var bearerPrefix = regexp.MustCompile(`(?i)^(authorization:\s*)?bearer\s`)
 
-// Token returns the token in text, or "" if text has none. Its error does not quote text.
+// Token returns the token in a variable or in the content of a file, or "" if text has none. Its error does
+// not quote text.
 func Token(text string) (string, error) {
-	plain := string(PlainText([]byte(text)))
-	if first, size := utf8.DecodeRuneInString(strings.TrimLeft(plain, "\ufeff")); (first == utf8.RuneError && size > 0) || strings.Contains(plain, "\x00") {
-		return "", errors.New("is not UTF-8; it may be UTF-16 that lacks a byte order mark, or that a shell has read; save it as UTF-8")
+	plain, err := Decode([]byte(text))
+	if err != nil {
+		return "", err
 	}
-	token := Clean(plain)
+	if len(plain) == 0 || strings.Contains(text, "\x00") { // without its NUL bytes, UTF-16 decodes to unrelated characters
+		text = string(plain)
+	}
+	token := Clean(text)
+	if err := CheckEncoding(token); err != nil {
+		return "", err
+	}
 	if bearerPrefix.MatchString(token) {
 		return "", errors.New(`must contain only the token: remove "Bearer" and everything before it`)
 	}

@@ -136,6 +136,9 @@ func readURL(file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot read --webhook-file: %w", err)
 	}
+	if text, err = config.Decode(text); err != nil {
+		return "", fmt.Errorf("--webhook-file %s %w", file, err)
+	}
 	address := config.Clean(string(text))
 	if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return "", fmt.Errorf("--webhook-file %s: the file must contain one URL that begins with https:// or http://", file)

@@ -60,6 +60,9 @@ func (s keySource) read() (keys, error) {
 	if len(text) > maxCredentialsFile {
 		return keys{}, fmt.Errorf("credentials file %s is larger than %d bytes", s.file, maxCredentialsFile)
 	}
+	if text, err = config.Decode(text); err != nil {
+		return keys{}, fmt.Errorf("credentials file %s %w", s.file, err)
+	}
 	found := parseCredentials(text, s.profile)
 	if found.id == "" || found.secret == "" {
 		return keys{}, fmt.Errorf("credentials file %s: section [%s] must set aws_access_key_id and aws_secret_access_key", s.file, s.profile)
@@ -69,10 +72,9 @@ func (s keySource) read() (keys, error) {
 
 // parseCredentials returns the keys of a profile in the text of a credentials file.
 func parseCredentials(text []byte, profile string) keys {
-	plain := strings.ReplaceAll(string(config.PlainText(text)), "\x00", "") // UTF-16 without a byte order mark leaves NUL bytes
 	var found keys
 	section := ""
-	for line := range strings.FieldsFuncSeq(plain, func(r rune) bool { return r == '\r' || r == '\n' }) {
+	for line := range strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == '\r' || r == '\n' }) {
 		line = strings.TrimFunc(line, func(r rune) bool { return r == '\ufeff' || unicode.IsSpace(r) })
 		if match := sectionLine.FindStringSubmatch(line); match != nil {
 			section = config.Clean(match[1])
@@ -105,6 +107,9 @@ func cleanKey(text string) string {
 
 // check returns an error if a key cannot be part of a request.
 func (k keys) check() error {
+	if err := cmp.Or(config.CheckEncoding(k.id), config.CheckEncoding(k.secret), config.CheckEncoding(k.session)); err != nil {
+		return fmt.Errorf("an access key for the bucket %w", err)
+	}
 	if strings.ContainsFunc(k.id+k.secret+k.session, unicode.IsControl) {
 		return errors.New("an access key for the bucket contains a line break or a control character; provide only the key")
 	}

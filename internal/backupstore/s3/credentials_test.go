@@ -62,3 +62,20 @@ func TestKeys_FileForms(t *testing.T) {
 		}
 	}
 }
+
+// Claim: UTF-16 without a byte order mark is rejected in a file, and its remains in a variable.
+func TestKeys_UnmarkedUTF16(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "credentials")
+	marked := settingtest.Encodings("[default]\naws_access_key_id = id\naws_secret_access_key = key\n")[2]
+	if err := os.WriteFile(file, marked[2:], 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, env := range []map[string]string{
+		{"AWS_SHARED_CREDENTIALS_FILE": file},
+		{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "\xff\xfekey"},
+	} {
+		if _, err := keysFrom(t, env); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+			t.Errorf("%q: got %v, want an error that names UTF-16", env, err)
+		}
+	}
+}

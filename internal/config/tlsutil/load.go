@@ -165,6 +165,9 @@ func parse(path string, text []byte) *file {
 		}
 		return f
 	}
+	if plain, err := config.Decode(text); err == nil { // other binary files are reported as files without PEM blocks
+		text = plain
+	}
 	for rest := normalizePEM(text); ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
@@ -187,7 +190,6 @@ var boundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 // normalizePEM puts each PEM boundary on its own line. Files passed through environment variables
 // or JSON often have a literal \n or a space in place of each line break.
 func normalizePEM(text []byte) []byte {
-	text = config.PlainText(text)
 	for _, end := range []string{`\r`, `\n`} {
 		text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))
 	}

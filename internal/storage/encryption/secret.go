@@ -72,8 +72,12 @@ func (s Secrets) find(id []byte) (Secret, bool) {
 // base64 or hex. It ignores comments and surrounding quotes and spaces. Errors never contain key
 // material.
 func ParseSecrets(text []byte) (Secrets, error) {
+	text, err := config.Decode(text)
+	if err != nil {
+		return nil, fmt.Errorf("the key %w", err)
+	}
 	var secrets Secrets
-	for line := range strings.Lines(string(config.PlainText(text))) {
+	for line := range strings.Lines(string(text)) {
 		line = strings.Trim(config.Clean(line), " \t\r\n\"'")
 		if line == "" {
 			continue

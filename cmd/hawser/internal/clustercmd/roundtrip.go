@@ -112,7 +112,7 @@ func newHTTPAgent(c *cli.Context, name string) (httpAgent, error) {
 		if err != nil {
 			return httpAgent{}, err
 		}
-		a.token, err = config.Token(string(config.PlainText(text)))
+		a.token, err = config.Token(string(text))
 		return a, err
 	}
 	return a, nil

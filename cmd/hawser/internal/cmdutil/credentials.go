@@ -47,9 +47,10 @@ func ReadCredentials(c *cli.Context) (Credentials, error) {
 	}
 	token, _ := c.App.Metadata[metadataStdinToken].(string)
 	if token == "" {
-		line, err := readLine(c.App.Reader)
+		stdin := config.NewDecoder(byteByByte{c.App.Reader})
+		line, err := readLine(stdin)
 		for n := 0; n < maxCommentLines && err == nil && config.Clean(line) == "" && strings.ContainsAny(line, "#;"); n++ {
-			line, err = readLine(c.App.Reader)
+			line, err = readLine(stdin)
 		}
 		if token = config.Clean(line); token == "" {
 			return Credentials{}, UsageErrorf("--%s -: no token in the first line of stdin (%v)", FlagTokenFile, err)
@@ -62,7 +63,13 @@ func ReadCredentials(c *cli.Context) (Credentials, error) {
 	return Credentials{token: token}, nil
 }
 
-// readLine reads one line without reading ahead, because the rest of the input may be a state.
+// byteByByte keeps a decoder from reading ahead, because the rest of the input may be a state.
+type byteByByte struct{ io.Reader }
+
+// Read implements io.Reader.
+func (r byteByByte) Read(b []byte) (int, error) { return r.Reader.Read(b[:min(len(b), 1)]) }
+
+// readLine reads one line without reading ahead.
 func readLine(r io.Reader) (string, error) {
 	var line strings.Builder
 	one := make([]byte, 1)

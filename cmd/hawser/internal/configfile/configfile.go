@@ -67,7 +67,11 @@ func Read(path string) ([]Setting, []error) {
 }
 
 func parse(text []byte) ([]Setting, []error) {
-	text = withoutTabs(config.PlainText(text))
+	text, err := config.Decode(text)
+	if err != nil {
+		return nil, []error{LineError{Text: err.Error()}}
+	}
+	text = withoutTabs(text)
 	nodes, err := decode(text)
 	if err == nil {
 		return settings(nodes)

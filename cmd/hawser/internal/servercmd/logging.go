@@ -32,7 +32,10 @@ func (l *logLevel) read() error {
 	if err != nil {
 		return fmt.Errorf("--%s %q: expected debug, info, warn or error, or a file that contains one of them (%w)", flagLogLevel, l.value, err)
 	}
-	if level, err = parseLevel(string(config.PlainText(text))); err != nil {
+	if text, err = config.Decode(text); err != nil {
+		return fmt.Errorf("--%s: the file %s %w", flagLogLevel, l.value, err)
+	}
+	if level, err = parseLevel(string(text)); err != nil {
 		return fmt.Errorf("--%s: the file %s must contain debug, info, warn or error", flagLogLevel, l.value)
 	}
 	l.Set(level)
