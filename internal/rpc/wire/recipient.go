@@ -11,8 +11,8 @@ import (
 )
 
 // recipientGuard is a label that accompanies the tags of a recipient. A node of 0.9.0 would ignore the
-// tags, but it rejects the newline in this key, and quotes the key in its error.
-const recipientGuard = "tags of a recipient need feature level 11\n"
+// tags, but it rejects the newline in this key, and quotes its first 40 bytes in the error.
+const recipientGuard = "message tags need feature level 11\n"
 
 // GuardMessageLabels returns the labels to send with a message that has tags for its recipient. It does not
 // modify labels.
