@@ -43,6 +43,7 @@ func TestKilledReleases(t *testing.T) {
 }
 
 func killAndOpen(t *testing.T, commit string) {
+	t.Helper()
 	r := startRelease(t, commit, nodes)
 	hasIncrements := r.level >= incrementLevel
 	r.work(t, 0)
