@@ -32,8 +32,7 @@ type ExportRequest struct {
 	Prefix string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Read   *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	// Requests archive format 2, in which the agents are followed by their messages, effects,
-	// transactions and cuts. Older nodes, and clusters during an upgrade, send format 1, which omits
-	// these items.
+	// transactions and cuts.
 	Work bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
 	// Requests archive format 3, which begins with the access tokens and rules. The request must also
 	// set work and select all namespaces.
@@ -49,12 +48,11 @@ type ExportRequest struct {
 	// ImportEnd.hold.
 	Imported []byte `protobuf:"bytes,8,opt,name=imported,proto3" json:"imported,omitempty"`
 	// Requests archive format 5, which adds the transaction logs and the transactions of versions. The
-	// request must also set work. From feature level 7 on, an export without this field has no position,
-	// and is never an increment.
+	// request must also set work. An export without this field has no position, and is never an
+	// increment.
 	TransactionLog bool `protobuf:"varint,9,opt,name=transaction_log,json=transactionLog,proto3" json:"transaction_log,omitempty"`
 	// Requests archive format 6, which records whether each agent is fenced. The request must also set
-	// transaction_log. From feature level 8 on, an export without this field has no position, and is
-	// never an increment.
+	// transaction_log. An export without this field has no position, and is never an increment.
 	Fences bool `protobuf:"varint,10,opt,name=fences,proto3" json:"fences,omitempty"`
 	// Requests archive format 7, which adds the step commits and the origin of the idempotency keys. The
 	// request must also set fences. From feature level 11 on, an export without this field has no
@@ -195,8 +193,8 @@ type ExportResponse struct {
 	// Set in the first message if tokens and rules were requested but the caller is not an
 	// administrator.
 	AccessWithheld bool `protobuf:"varint,9,opt,name=access_withheld,json=accessWithheld,proto3" json:"access_withheld,omitempty"`
-	// The position of the exported state, at which an increment can continue. Set in the first message
-	// of an export of all namespaces, from feature level 4 on.
+	// The position of the exported state, at which an increment can continue. Set in the first message of
+	// an export of all namespaces.
 	Position []byte `protobuf:"bytes,10,opt,name=position,proto3" json:"position,omitempty"`
 	// Set in the first message if the items are consecutive pieces of an increment file.
 	Incremental   bool `protobuf:"varint,11,opt,name=incremental,proto3" json:"incremental,omitempty"`
@@ -454,7 +452,7 @@ type ImportEnd struct {
 	Versions uint64                 `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`
 	// Store the items but leave the import unfinished, so that the caller can export and check them
 	// before the cluster serves clients. A later call without hold, and with only the tokens and rules
-	// as its items, completes the import. Nodes before 0.4.0 ignore it.
+	// as its items, completes the import.
 	Hold bool `protobuf:"varint,3,opt,name=hold,proto3" json:"hold,omitempty"`
 	// The id of the cluster that wrote the archive, 16 bytes or empty. An archive below format 7 does not
 	// record from which id its idempotency keys are derived.

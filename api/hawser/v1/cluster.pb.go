@@ -373,7 +373,6 @@ type StatusResponse struct {
 	// The cluster time at which retention resumes after a restore. Absent if it is not paused.
 	RetentionPausedUntil *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=retention_paused_until,json=retentionPausedUntil,proto3" json:"retention_paused_until,omitempty"`
 	// The ErrorDetail.reason_code with which a node rejects calls until it has joined a cluster.
-	// Absent if the node is older than 0.4.0.
 	ReasonCode *string `protobuf:"bytes,21,opt,name=reason_code,json=reasonCode,proto3,oneof" json:"reason_code,omitempty"`
 	// The ServerIDs of the members that did not report their conditions to this node.
 	Unreported []string `protobuf:"bytes,22,rep,name=unreported,proto3" json:"unreported,omitempty"`
@@ -785,7 +784,7 @@ type PromoteRequest struct {
 	ExpectConfiguration uint64     `protobuf:"varint,2,opt,name=expect_configuration,json=expectConfiguration,proto3" json:"expect_configuration,omitempty"`
 	Request             *RequestID `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
 	// The nodes that the caller promotes in a row, including this one. The call changes nothing and
-	// fails as unavailable until all of them have caught up. Nodes before 0.7.0 ignore this field.
+	// fails as unavailable until all of them have caught up.
 	Group         []string `protobuf:"bytes,4,rep,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2506,8 +2505,7 @@ type LimitValues struct {
 	Requests uint64 `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
 	Traffic  uint64 `protobuf:"varint,5,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	Streams  uint64 `protobuf:"varint,6,opt,name=streams,proto3" json:"streams,omitempty"`
-	// Limits the saves per second of each agent, across the cluster. This limit requires feature
-	// level 3.
+	// Limits the saves per second of each agent, across the cluster.
 	Saves         uint64 `protobuf:"varint,7,opt,name=saves,proto3" json:"saves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

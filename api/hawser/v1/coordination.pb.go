@@ -1221,7 +1221,7 @@ type Holding struct {
 	// Set if the resource is an agent that rejects writes without a fencing token.
 	Fenced bool `protobuf:"varint,7,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	// The agent's epoch before its first claim in this cluster. A new agent inherits an epoch from its
-	// namespace, so only the epochs above this one count the agent's owners. It is 0 below feature level 8.
+	// namespace, so only the epochs above this one count the agent's owners.
 	BaseEpoch     uint64 `protobuf:"varint,8,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

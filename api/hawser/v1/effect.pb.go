@@ -419,7 +419,6 @@ type ResolveEffectRequest struct {
 	Generation uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
 	// The attempt that the resolution concerns, as in Effect.attempts. The call is refused if the
 	// effect is in another attempt. 0 selects whichever attempt is current when the request arrives.
-	// A cluster below feature level 10 ignores this field and the nonce.
 	Attempt uint32 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// 16 random bytes that stay the same for every request of one call. With them, a retry succeeds
 	// even if the first request has already let the next attempt begin. Optional.

@@ -54,7 +54,7 @@ type EffectsClient interface {
 	ForgetEffects(ctx context.Context, in *ForgetEffectsRequest, opts ...grpc.CallOption) (*ForgetEffectsResponse, error)
 	// RestoreJournal adds effects from an archive to an agent's journal, unless the journal has their
 	// ids. The agent need not exist. Call it before the save that restores the state; see
-	// SaveRequest.restored. It requires feature level 7.
+	// SaveRequest.restored.
 	RestoreJournal(ctx context.Context, in *RestoreJournalRequest, opts ...grpc.CallOption) (*RestoreJournalResponse, error)
 	// ListEffects lists an agent's effects by id, without results.
 	ListEffects(ctx context.Context, in *ListEffectsRequest, opts ...grpc.CallOption) (*ListEffectsResponse, error)
@@ -163,7 +163,7 @@ type EffectsServer interface {
 	ForgetEffects(context.Context, *ForgetEffectsRequest) (*ForgetEffectsResponse, error)
 	// RestoreJournal adds effects from an archive to an agent's journal, unless the journal has their
 	// ids. The agent need not exist. Call it before the save that restores the state; see
-	// SaveRequest.restored. It requires feature level 7.
+	// SaveRequest.restored.
 	RestoreJournal(context.Context, *RestoreJournalRequest) (*RestoreJournalResponse, error)
 	// ListEffects lists an agent's effects by id, without results.
 	ListEffects(context.Context, *ListEffectsRequest) (*ListEffectsResponse, error)

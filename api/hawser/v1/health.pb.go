@@ -637,8 +637,7 @@ type ListFindingsRequest struct {
 	// List only the findings of the "metrics" detector, and scan no other agents.
 	OnlyMetrics bool `protobuf:"varint,6,opt,name=only_metrics,json=onlyMetrics,proto3" json:"only_metrics,omitempty"`
 	// In a list, read the history only of agents that have an owner, anomalous metrics, or a version
-	// from the last hour. A page may then scan more agents than limit. Nodes of 0.8.0 and earlier
-	// ignore this field.
+	// from the last hour. A page may then scan more agents than limit.
 	OnlyActive    bool `protobuf:"varint,7,opt,name=only_active,json=onlyActive,proto3" json:"only_active,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -54,8 +54,7 @@ type HealthClient interface {
 	// a later step removes it. Below feature level 11, the call fails with UNIMPLEMENTED.
 	ReportStepError(ctx context.Context, in *ReportStepErrorRequest, opts ...grpc.CallOption) (*ReportStepErrorResponse, error)
 	// ObserveMetrics makes the leader compare sets of metrics with an agent's earlier sets, and store
-	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
-	// fails with UNIMPLEMENTED.
+	// them. The agent need not exist. A retry stores the sets twice.
 	ObserveMetrics(ctx context.Context, in *ObserveMetricsRequest, opts ...grpc.CallOption) (*ObserveMetricsResponse, error)
 	// UsualMetrics returns an agent's earlier metric sets, against which the leader checks the
 	// agent's next set for anomalies.
@@ -163,8 +162,7 @@ type HealthServer interface {
 	// a later step removes it. Below feature level 11, the call fails with UNIMPLEMENTED.
 	ReportStepError(context.Context, *ReportStepErrorRequest) (*ReportStepErrorResponse, error)
 	// ObserveMetrics makes the leader compare sets of metrics with an agent's earlier sets, and store
-	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
-	// fails with UNIMPLEMENTED.
+	// them. The agent need not exist. A retry stores the sets twice.
 	ObserveMetrics(context.Context, *ObserveMetricsRequest) (*ObserveMetricsResponse, error)
 	// UsualMetrics returns an agent's earlier metric sets, against which the leader checks the
 	// agent's next set for anomalies.

@@ -388,15 +388,13 @@ type SendRequest struct {
 	Payload    []byte `protobuf:"bytes,5,opt,name=payload,proto3" json:"payload,omitempty"`
 	Generation uint64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
 	// If an agent of the same namespace sends the message between two saves, from is its name and
-	// fence is the fencing token of its claim. Both are ignored below feature level 2.
+	// fence is the fencing token of its claim.
 	From  string `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`
 	Fence uint64 `protobuf:"varint,8,opt,name=fence,proto3" json:"fence,omitempty"`
-	// If the recipient does not exist, create it with an empty first version. This requires feature
-	// level 4.
+	// If the recipient does not exist, create it with an empty first version.
 	Create bool `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`
 	// Send nothing, but check a question that was sent with the same fields. The error MESSAGE_GONE
-	// means that the question must be sent again, and REFUSED that it will get no answer. Nodes
-	// before 0.6.0 treat the request as a retry.
+	// means that the question must be sent again, and REFUSED that it will get no answer.
 	Check bool `protobuf:"varint,10,opt,name=check,proto3" json:"check,omitempty"`
 	// With create, the tags of the new agent. An existing agent keeps its tags. This requires feature
 	// level 11.

@@ -58,8 +58,7 @@ type MessagesClient interface {
 	// ListUnstarted lists the agents that have saved no state but have messages from other agents. An
 	// erasure uses it to find the data that the purged agents have sent.
 	ListUnstarted(ctx context.Context, in *ListUnstartedRequest, opts ...grpc.CallOption) (*ListUnstartedResponse, error)
-	// DropMessage removes a message from an inbox without a save. It needs feature
-	// level 3.
+	// DropMessage removes a message from an inbox without a save.
 	DropMessage(ctx context.Context, in *DropMessageRequest, opts ...grpc.CallOption) (*DropMessageResponse, error)
 }
 
@@ -186,8 +185,7 @@ type MessagesServer interface {
 	// ListUnstarted lists the agents that have saved no state but have messages from other agents. An
 	// erasure uses it to find the data that the purged agents have sent.
 	ListUnstarted(context.Context, *ListUnstartedRequest) (*ListUnstartedResponse, error)
-	// DropMessage removes a message from an inbox without a save. It needs feature
-	// level 3.
+	// DropMessage removes a message from an inbox without a save.
 	DropMessage(context.Context, *DropMessageRequest) (*DropMessageResponse, error)
 	mustEmbedUnimplementedMessagesServer()
 }

@@ -159,8 +159,7 @@ type ClaimDueRequest struct {
 	Wait     *durationpb.Duration `protobuf:"bytes,8,opt,name=wait,proto3" json:"wait,omitempty"`
 	Instance string               `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
 	// If set, the call claims only this agent, even if it is not due, and waits only for the agent's
-	// limit. It claims nothing if the agent has an owner, is finished or has none of the topics. Such a
-	// call is unimplemented below feature level 5.
+	// limit. It claims nothing if the agent has an owner, is finished or has none of the topics.
 	Agent         string `protobuf:"bytes,10,opt,name=agent,proto3" json:"agent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -277,7 +276,7 @@ type Topic struct {
 	// The number of agents of this queue that the caller is running.
 	Running uint32 `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
 	// The label hawser.limit-definition that the caller gives to this queue's agents, or "none" if it
-	// gives them no limit; see Admission. If it is empty, or below feature level 5, all claims are admitted.
+	// gives them no limit; see Admission. If it is empty, all claims are admitted.
 	LimitDefinition string `protobuf:"bytes,5,opt,name=limit_definition,json=limitDefinition,proto3" json:"limit_definition,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -34,7 +34,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Queues gives due agents to workers. The labels of an agent's newest version select its queue and
-// its wake time. Any node accepts any call. All calls need feature level 4.
+// its wake time. Any node accepts any call.
 type QueuesClient interface {
 	// ClaimDue claims due agents, each under a new lease, and waits if none is due. The first
 	// response has only a header. The further responses have the claims. A retry
@@ -45,7 +45,7 @@ type QueuesClient interface {
 	Postpone(ctx context.Context, in *PostponeRequest, opts ...grpc.CallOption) (*PostponeResponse, error)
 	// Admit checks a claim against the limit in its agent's newest labels, as if the claim were granted
 	// now. A claim that is not admitted counts under no limit. A retry may use up a second start of a
-	// rate. The call is unimplemented below feature level 5.
+	// rate.
 	Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (*AdmitResponse, error)
 	// ListQueues lists up to 2,000 queues, sorted by prefix and topic.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -125,7 +125,7 @@ func (c *queuesClient) Unserve(ctx context.Context, in *UnserveRequest, opts ...
 // for forward compatibility.
 //
 // Queues gives due agents to workers. The labels of an agent's newest version select its queue and
-// its wake time. Any node accepts any call. All calls need feature level 4.
+// its wake time. Any node accepts any call.
 type QueuesServer interface {
 	// ClaimDue claims due agents, each under a new lease, and waits if none is due. The first
 	// response has only a header. The further responses have the claims. A retry
@@ -136,7 +136,7 @@ type QueuesServer interface {
 	Postpone(context.Context, *PostponeRequest) (*PostponeResponse, error)
 	// Admit checks a claim against the limit in its agent's newest labels, as if the claim were granted
 	// now. A claim that is not admitted counts under no limit. A retry may use up a second start of a
-	// rate. The call is unimplemented below feature level 5.
+	// rate.
 	Admit(context.Context, *AdmitRequest) (*AdmitResponse, error)
 	// ListQueues lists up to 2,000 queues, sorted by prefix and topic.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)

@@ -239,23 +239,18 @@ type SaveRequest struct {
 	// Effect outcomes to record atomically with the save. Not allowed with a vote.
 	Effects []*EffectEnd `protobuf:"bytes,14,rep,name=effects,proto3" json:"effects,omitempty"`
 	// The id of a lease that the save ends, which releases the agent. The lease must hold the claim
-	// with the given fence, and nothing else. This requires feature level 4, and is not allowed with a
-	// vote or in SaveAll.
+	// with the given fence, and nothing else. This is not allowed with a vote or in SaveAll.
 	EndLease []byte `protobuf:"bytes,31,opt,name=end_lease,json=endLease,proto3" json:"end_lease,omitempty"`
 	// If set, the save needs no fence, even if the agent was claimed before. The save fails with BUSY
 	// while the agent has an owner. This has the same restrictions as end_lease.
 	IfUnowned bool `protobuf:"varint,32,opt,name=if_unowned,json=ifUnowned,proto3" json:"if_unowned,omitempty"`
-	// If present, this replaces the agent's tags and order. It requires feature level 5. Nodes of 0.3.0
-	// and earlier would ignore the field, so also send the label "tags need feature level 5\n". Those
-	// nodes reject its newline, and later nodes drop the label.
+	// If present, this replaces the agent's tags and order.
 	Tags *Tags `protobuf:"bytes,33,opt,name=tags,proto3" json:"tags,omitempty"`
 	// Present if the save restores a version from an archive. The journal and the transaction log then
-	// treat the save as a rollback. This requires feature level 7, and is not allowed with a vote or in
-	// SaveAll.
+	// treat the save as a rollback. This is not allowed with a vote or in SaveAll.
 	Restored *RestoredFrom `protobuf:"bytes,34,opt,name=restored,proto3" json:"restored,omitempty"`
 	// The names of up to 64 other agents in the namespace. The save fails with CONFLICT if one of them
-	// has a version. This is not allowed with a vote. It requires feature level 8; check the level
-	// first, because nodes of 0.6.0 and earlier ignore the field.
+	// has a version. This is not allowed with a vote.
 	IfMissing []string `protobuf:"bytes,35,rep,name=if_missing,json=ifMissing,proto3" json:"if_missing,omitempty"`
 	// A save with a fence ends the agent's step, and forgets its commits (see TransactionStep), unless this
 	// field is set. Votes and the parts of SaveAll never forget commits.
@@ -612,8 +607,7 @@ type Emission struct {
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The message's content, at most 64 KiB.
 	Payload []byte `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
-	// If the recipient does not exist, create it with an empty first version. This requires feature
-	// level 4.
+	// If the recipient does not exist, create it with an empty first version.
 	Create bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
 	// With create, the tags of the new agent. An existing agent keeps its tags. This requires feature
 	// level 11.
@@ -1165,9 +1159,9 @@ type RestoreRequest struct {
 	// Also return the agent's open effects, and the effects that finished after the restored version.
 	Effects bool `protobuf:"varint,5,opt,name=effects,proto3" json:"effects,omitempty"`
 	// Return the newest version of the most recently deleted agent with this name that Undelete can
-	// restore. It needs the role write, and ignores version. Nodes before 0.5.0 ignore the field.
+	// restore. It needs the role write, and ignores version.
 	Deleted bool `protobuf:"varint,11,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	// With deleted, selects any version that Undelete would restore. Nodes before 0.6.0 ignore the field.
+	// With deleted, selects any version that Undelete would restore.
 	DeletedVersion uint64 `protobuf:"varint,12,opt,name=deleted_version,json=deletedVersion,proto3" json:"deleted_version,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2195,10 +2189,9 @@ type VersionsRequest struct {
 	// token takes precedence.
 	Before uint64 `protobuf:"varint,6,opt,name=before,proto3" json:"before,omitempty"`
 	// List the versions that Undelete would restore, instead of the live agent's. The list is empty if
-	// there are none. It needs the role write. Nodes before 0.6.0 ignore the field.
+	// there are none. It needs the role write.
 	Deleted bool `protobuf:"varint,7,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// Select versions that have all these tags, at most 4. Pages may then be short, as with labels.
-	// Nodes before 0.6.0 ignore the field.
 	Tags          []string `protobuf:"bytes,8,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3870,8 +3863,7 @@ type RetentionRules struct {
 	KeepWeekly uint64                 `protobuf:"varint,5,opt,name=keep_weekly,json=keepWeekly,proto3" json:"keep_weekly,omitempty"`
 	// Delete agents that have not changed for this duration and are not in use.
 	ExpireAfter *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_after,json=expireAfter,proto3" json:"expire_after,omitempty"`
-	// Delete finished agents that have not changed for this duration and are not in use. This rule
-	// requires feature level 4.
+	// Delete finished agents that have not changed for this duration and are not in use.
 	ExpireFinishedAfter *durationpb.Duration `protobuf:"bytes,7,opt,name=expire_finished_after,json=expireFinishedAfter,proto3" json:"expire_finished_after,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -4119,7 +4111,7 @@ type SetRetentionResponse struct {
 	// Set while retention is paused after a restore. The policy removes nothing before this time,
 	// unless retention is resumed earlier.
 	PausedUntil *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=paused_until,json=pausedUntil,proto3" json:"paused_until,omitempty"`
-	// Set if the counts cover only the requested page. Nodes of 0.8.0 and earlier count all agents.
+	// Set if the counts cover only the requested page.
 	Paged bool `protobuf:"varint,6,opt,name=paged,proto3" json:"paged,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,7,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`

@@ -64,8 +64,7 @@ type StateClient interface {
 	Restore(ctx context.Context, in *RestoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RestoreResponse], error)
 	// Agents lists agents by name.
 	Agents(ctx context.Context, in *AgentsRequest, opts ...grpc.CallOption) (*AgentsResponse, error)
-	// FindAgents lists the agents that have the given tags, highest order first. It requires feature
-	// level 5.
+	// FindAgents lists the agents that have the given tags, highest order first.
 	FindAgents(ctx context.Context, in *FindAgentsRequest, opts ...grpc.CallOption) (*FindAgentsResponse, error)
 	// Namespaces lists the namespaces that have agents, by name.
 	Namespaces(ctx context.Context, in *NamespacesRequest, opts ...grpc.CallOption) (*NamespacesResponse, error)
@@ -386,8 +385,7 @@ type StateServer interface {
 	Restore(*RestoreRequest, grpc.ServerStreamingServer[RestoreResponse]) error
 	// Agents lists agents by name.
 	Agents(context.Context, *AgentsRequest) (*AgentsResponse, error)
-	// FindAgents lists the agents that have the given tags, highest order first. It requires feature
-	// level 5.
+	// FindAgents lists the agents that have the given tags, highest order first.
 	FindAgents(context.Context, *FindAgentsRequest) (*FindAgentsResponse, error)
 	// Namespaces lists the namespaces that have agents, by name.
 	Namespaces(context.Context, *NamespacesRequest) (*NamespacesResponse, error)

@@ -32,7 +32,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Streams carries the output of agents to readers. Each agent has one stream. Any node accepts any
-// call. Appending and signing need feature level 4.
+// call.
 type StreamsClient interface {
 	// AppendStream appends to an agent's stream. A retry with the same writer and sequence number is
 	// executed at most once.
@@ -96,7 +96,7 @@ func (c *streamsClient) SignStream(ctx context.Context, in *SignStreamRequest, o
 // for forward compatibility.
 //
 // Streams carries the output of agents to readers. Each agent has one stream. Any node accepts any
-// call. Appending and signing need feature level 4.
+// call.
 type StreamsServer interface {
 	// AppendStream appends to an agent's stream. A retry with the same writer and sequence number is
 	// executed at most once.

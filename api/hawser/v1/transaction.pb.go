@@ -532,8 +532,7 @@ type TransactRequest struct {
 	Deadline   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	Generation uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Set this field instead of deadline to let the id commit at most once. A request with another
-	// deadline then gets the first commit. Nodes below feature level 7 reject the request, whereas
-	// they would ignore a flag.
+	// deadline then gets the first commit.
 	OnceDeadline *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=once_deadline,json=onceDeadline,proto3" json:"once_deadline,omitempty"`
 	// Set this field instead of deadline to let the transaction commit once in all repeats of a step.
 	// Each repeat has a new id, and gets the first commit with the id of that commit. This requires
@@ -1721,7 +1720,7 @@ type ListTransactionsRequest struct {
 	Limit     uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
-	// If set, only the transactions that are not done are listed. Nodes before 0.7.0 ignore this field.
+	// If set, only the transactions that are not done are listed.
 	Open          bool `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1993,7 +1992,7 @@ type ListDecisionsRequest struct {
 	Until *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
 	// If set, only the transactions with this participant are listed.
 	Agent string `protobuf:"bytes,7,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Reverses the order. Nodes before 0.7.0 ignore this field and the following ones.
+	// Reverses the order.
 	NewestFirst bool `protobuf:"varint,8,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	// If set, only the decisions with this outcome are listed.
 	Outcome TransactionState `protobuf:"varint,9,opt,name=outcome,proto3,enum=hawser.v1.TransactionState" json:"outcome,omitempty"`

@@ -70,8 +70,7 @@ type TransactionsClient interface {
 	ShowTransaction(ctx context.Context, in *ShowTransactionRequest, opts ...grpc.CallOption) (*ShowTransactionResponse, error)
 	// ListTransactions lists the transactions of a namespace, sorted by id.
 	ListTransactions(ctx context.Context, in *ListTransactionsRequest, opts ...grpc.CallOption) (*ListTransactionsResponse, error)
-	// ReportFailure records why a participant cannot vote yet. This call and the following ones need
-	// feature level 7.
+	// ReportFailure records why a participant cannot vote yet.
 	ReportFailure(ctx context.Context, in *ReportFailureRequest, opts ...grpc.CallOption) (*ReportFailureResponse, error)
 	// ListDecisions lists the entries of a namespace's transaction log, oldest first. A page may be
 	// empty although more pages follow.
@@ -84,7 +83,7 @@ type TransactionsClient interface {
 	// grouped by participant. A page may be empty although more pages follow.
 	ListUndone(ctx context.Context, in *ListUndoneRequest, opts ...grpc.CallOption) (*ListUndoneResponse, error)
 	// AcknowledgeUndo records that an operator has dealt with a commit that is undone for only some
-	// participants. This call and the following one need feature level 8.
+	// participants.
 	AcknowledgeUndo(ctx context.Context, in *AcknowledgeUndoRequest, opts ...grpc.CallOption) (*AcknowledgeUndoResponse, error)
 	// PermitCommit permits one more commit of an id whose commits are all undone.
 	PermitCommit(ctx context.Context, in *PermitCommitRequest, opts ...grpc.CallOption) (*PermitCommitResponse, error)
@@ -306,8 +305,7 @@ type TransactionsServer interface {
 	ShowTransaction(context.Context, *ShowTransactionRequest) (*ShowTransactionResponse, error)
 	// ListTransactions lists the transactions of a namespace, sorted by id.
 	ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error)
-	// ReportFailure records why a participant cannot vote yet. This call and the following ones need
-	// feature level 7.
+	// ReportFailure records why a participant cannot vote yet.
 	ReportFailure(context.Context, *ReportFailureRequest) (*ReportFailureResponse, error)
 	// ListDecisions lists the entries of a namespace's transaction log, oldest first. A page may be
 	// empty although more pages follow.
@@ -320,7 +318,7 @@ type TransactionsServer interface {
 	// grouped by participant. A page may be empty although more pages follow.
 	ListUndone(context.Context, *ListUndoneRequest) (*ListUndoneResponse, error)
 	// AcknowledgeUndo records that an operator has dealt with a commit that is undone for only some
-	// participants. This call and the following one need feature level 8.
+	// participants.
 	AcknowledgeUndo(context.Context, *AcknowledgeUndoRequest) (*AcknowledgeUndoResponse, error)
 	// PermitCommit permits one more commit of an id whose commits are all undone.
 	PermitCommit(context.Context, *PermitCommitRequest) (*PermitCommitResponse, error)

@@ -589,8 +589,7 @@ type Base struct {
 	// The SHA-256 of the base version's content.
 	Sha256 []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// Set in a save whose delta appends to the base. The base may then be any version of the agent, and
-	// only the length of the chain is limited, not its size. Ignored below feature level 4, in votes
-	// and by SaveAll.
+	// only the length of the chain is limited, not its size. Ignored in votes and by SaveAll.
 	Appends       bool `protobuf:"varint,3,opt,name=appends,proto3" json:"appends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1351,8 +1350,7 @@ type ErrorDetail struct {
 	// transaction's id and its deadline in cluster time.
 	Txn         string                 `protobuf:"bytes,13,opt,name=txn,proto3" json:"txn,omitempty"`
 	TxnDeadline *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=txn_deadline,json=txnDeadline,proto3" json:"txn_deadline,omitempty"`
-	// Distinguishes errors with the same code, such as "inbox_full". It is empty for most errors, and
-	// absent if the node is older than 0.4.0.
+	// Distinguishes errors with the same code, such as "inbox_full". It is empty for most errors.
 	ReasonCode *string `protobuf:"bytes,21,opt,name=reason_code,json=reasonCode,proto3,oneof" json:"reason_code,omitempty"`
 	// Set with the reason "inbox_full" if the recipient is due, and waits for a concurrency limit under
 	// which the saving agent's claim counts. Nodes before 0.9.0 never set it.

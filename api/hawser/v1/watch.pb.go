@@ -155,7 +155,7 @@ type WatchRequest struct {
 	// Deliver the events after this position, or only new events if it is empty. A cursor is rejected
 	// if it is older than the retained events or from another generation.
 	Cursor string `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// If set, omit the events of versions that were saved under a claim. Nodes before 0.3.0 ignore it.
+	// If set, omit the events of versions that were saved under a claim.
 	SkipClaimedSaves bool `protobuf:"varint,6,opt,name=skip_claimed_saves,json=skipClaimedSaves,proto3" json:"skip_claimed_saves,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

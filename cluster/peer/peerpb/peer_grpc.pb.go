@@ -96,7 +96,7 @@ type PeerClient interface {
 	Recall(ctx context.Context, in *RecallRequest, opts ...grpc.CallOption) (*RecallResponse, error)
 	// Record forwards entries for the audit log to the leader. Only members may call it.
 	Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error)
-	// CheckName resolves the host name of the calling member. Nodes before 0.7.0 do not implement it.
+	// CheckName resolves the host name of the calling member.
 	CheckName(ctx context.Context, in *CheckNameRequest, opts ...grpc.CallOption) (*CheckNameResponse, error)
 }
 
@@ -360,7 +360,7 @@ type PeerServer interface {
 	Recall(context.Context, *RecallRequest) (*RecallResponse, error)
 	// Record forwards entries for the audit log to the leader. Only members may call it.
 	Record(context.Context, *RecordRequest) (*RecordResponse, error)
-	// CheckName resolves the host name of the calling member. Nodes before 0.7.0 do not implement it.
+	// CheckName resolves the host name of the calling member.
 	CheckName(context.Context, *CheckNameRequest) (*CheckNameResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }
