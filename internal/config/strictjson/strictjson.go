@@ -58,13 +58,13 @@ func Decode(text []byte, into any, unknown Unknown) (isSet bool, err error) {
 	}
 	tokens := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowInvalidUTF8(true)) // check rejects surrogates only in exact fields
 	t := reflect.TypeOf(into).Elem()
-	switch tokens.PeekKind() {
-	case 'n':
+	switch tokens.PeekKind() { //nolint:exhaustive // all other kinds are handled alike
+	case jsontext.KindNull:
 		if t.Kind() == reflect.Pointer { // null is a valid value
 			return false, nil
 		}
 		return false, checkRequired(fieldsOf(t), nil)
-	case '{':
+	case jsontext.KindBeginObject:
 		isSet, err = checkObject(tokens, t)
 	default:
 		isSet, err = true, check(tokens, t, false)
@@ -96,15 +96,15 @@ func duplicate(key string) error { return fmt.Errorf("duplicate key %.40q", key)
 
 // check reads the next value, which was decoded into the type t. t is nil if that type is unknown.
 func check(tokens *jsontext.Decoder, t reflect.Type, isExact bool) error {
-	switch tokens.PeekKind() {
-	case '{':
+	switch tokens.PeekKind() { //nolint:exhaustive // all other kinds are handled alike
+	case jsontext.KindBeginObject:
 		_, err := checkObject(tokens, t)
 		return err
-	case '[':
+	case jsontext.KindBeginArray:
 		if _, err := tokens.ReadToken(); err != nil {
 			return err
 		}
-		for tokens.PeekKind() != ']' {
+		for tokens.PeekKind() != jsontext.KindEndArray {
 			if err := check(tokens, elementOf(t), isExact); err != nil {
 				return err
 			}
@@ -126,13 +126,13 @@ func checkObject(tokens *jsontext.Decoder, t reflect.Type) (isSet bool, _ error)
 	}
 	fields := fieldsOf(t)
 	seen := map[string]bool{} // the fields read so far; an entry is false if the field's value was null
-	for tokens.PeekKind() != '}' {
+	for tokens.PeekKind() != jsontext.KindEndObject {
 		key, err := tokens.ReadToken()
 		if err != nil {
 			return false, err
 		}
 		name := key.String()
-		hasValue := tokens.PeekKind() != 'n'
+		hasValue := tokens.PeekKind() != jsontext.KindNull
 		isSet = isSet || hasValue
 		f := field{typ: elementOf(t)}
 		if i := slices.IndexFunc(fields, func(known field) bool { return strings.EqualFold(known.name, name) }); i >= 0 {
