@@ -37,6 +37,7 @@ func outdatedClient(t *testing.T, endpoint string) *client.Client {
 		Endpoints: []string{endpoint}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(backdate)},
 	}))
 	t.Cleanup(func() { _ = c.Close() })
+	must[client.Status](t)(c.Cluster().Status(t.Context()))
 	close(isRestored)
 	return c
 }
