@@ -277,6 +277,8 @@ export interface Agent {
   owner: string;
   fenced: boolean;
   version?: Version;
+  /** The error of the agent's last step, if that step has failed. */
+  last_error?: { text: string; instance: string; since: string; at: string };
 }
 
 export interface Effect {

@@ -100,6 +100,11 @@ export function headline(text: string): string {
   return tool ? `Approve ${tool}?` : text;
 }
 
+/** Reports whether an item is an agent whose step fails, as opposed to a crashed thread. */
+export function isFailing({ kind, number }: Waiting): boolean {
+  return kind === "crash" && !number;
+}
+
 /** Returns a unique key for a waiting item. */
 export function idOf({ kind, agent, id, number, attempt }: Waiting): string {
   return JSON.stringify([kind, agent, id, number ?? attempt]);

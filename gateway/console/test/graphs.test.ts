@@ -226,6 +226,22 @@ test("a crashed thread and a waiting thread are marked", async () => {
   assert.deepEqual(faults, []);
 });
 
+// Claim: the error of a step is text on the agent's screen and among the waiting items.
+test("the error of a failed step is shown", async () => {
+  const text = "<b>the account</b> is frozen";
+  const fail = () => Promise.reject(new Error(text));
+  await hawser.agent("payer").save(0);
+  await assert.rejects(hawser.run("payer", fail, { start: 0, ttl: 120_000 }), { message: text });
+  await visit("agent/payer");
+  await page.getByText(`Error: ${text}`).waitFor();
+  await visit("waiting/payer");
+  await page.getByRole("heading", { name: text }).waitFor();
+  await visit("");
+  await page.getByRole("link", { name: /agents? makes? no progress/ }).waitFor();
+  await hawser.agent("payer").delete();
+  assert.deepEqual(faults, []);
+});
+
 // Claim: an approval has a readable headline, also if a saver of 0.2.0 has stored cut-off JSON.
 test("the headline of an approval", async () => {
   await saveThread(hawser, "old", '{"action_requests": [{"name": "pay", "args": {"to…', []);

@@ -24,11 +24,12 @@ import { Timeline, useColumns } from "../timeline";
 import { LongText } from "../value";
 import { type Chosen, VersionView } from "../version";
 import { oldestNumber, versionAt } from "../versions";
-import { type Known, useWaiting } from "../waiting";
+import { isFailing, type Known, useWaiting } from "../waiting";
 
 const maxRecent = 3; // recent events that are listed
 const maxTitleLength = 80; // the longest name that is shown in a large font
 const claimInterval = 3000; // ms between loads of the claim, because no event reports a passive process
+const errorInterval = 10_000; // ms between loads of the agent, because no event reports the error of a step
 const maxPassive = 5; // passive processes that are named
 const listed = 100; // inbox messages that a node returns at most
 const listedBytes = 192 << 10; // a node may omit the next message above this total size
@@ -44,7 +45,7 @@ export function AgentScreen({ place }: { place: Place }) {
   const { name } = place;
   const { ns: namespace, when } = place.query;
   const query = { namespace };
-  const agent = useLoad((signal) => fetchJSON<Agent>(path("agents", name), { query, signal }), []);
+  const agent = useLoad((signal) => fetchJSON<Agent>(path("agents", name), { query, signal }), [], errorInterval);
   const claim = useLoad((signal) => fetchJSON<Holding>(path("claims", name), { query, signal }), [], claimInterval);
   const inbox = useLoad((signal) => fetchJSON<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
   const anomalies = useAnomalies(namespace, name);
@@ -181,6 +182,7 @@ export function AgentScreen({ place }: { place: Place }) {
       {!kind && name.startsWith("server/") && <ServerThread namespace={namespace} name={name} />}
       {showsWaiting && <Blocked name={name} known={waiting.known} />}
       <Inbox namespace={namespace} name={name} messages={inbox.data?.messages ?? []} />
+      <LastError error={agent.data.last_error} />
       <AnomalyList found={anomalies.data} />
       <Output namespace={namespace} name={name} />
       {timeError && <Failure error={timeError} />}
@@ -393,9 +395,22 @@ async function around(
   return { versions, effects };
 }
 
+/** Shows the error of the agent's last step. */
+function LastError({ error }: { error: Agent["last_error"] }) {
+  if (!error) return null;
+  return (
+    <p>
+      <span class="needed">
+        The last step failed <Ago at={error.at} />
+      </span>{" "}
+      in <Name>{error.instance}</Name>: <Name>{error.text}</Name>
+    </p>
+  );
+}
+
 /** Reports an agent's crash, or counts its other waiting items, with a link to their forms. */
 function Blocked({ name, known }: { name: string; known: Known | undefined }) {
-  const waiting = known?.all.filter((one) => one.agent === name) ?? [];
+  const waiting = known?.all.filter((one) => one.agent === name && !isFailing(one)) ?? [];
   const crash = waiting.find(({ kind }) => kind === "crash");
   if (waiting.length === 0) return null;
   if (crash) {

@@ -22,7 +22,7 @@ import { isUp, nodesSentence } from "../nodes";
 import { oldUnreported } from "../old-texts";
 import { Queues } from "../queues";
 import { href, type Place } from "../route";
-import { type Known, useWaiting } from "../waiting";
+import { isFailing, type Known, useWaiting } from "../waiting";
 
 const maxAgents = 20; // unhealthy agents that are listed individually
 const maxNames = 5; // max agents that are named for each process that lost its claims
@@ -173,10 +173,11 @@ function abandoned(left: readonly Moment[]): Alert[] {
   }));
 }
 
-/** Returns one entry for crashed threads and one for all other waiting items. Both link to the screen of waiting items. */
+/** Returns one entry each for crashed threads, failing agents and all other waiting items. All link to the screen of waiting items. */
 function waits(known: Known | undefined): Alert[] {
   const all = known?.all.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since)) ?? [];
-  const crashes = all.filter(({ kind }) => kind === "crash");
+  const failing = all.filter(isFailing);
+  const crashes = all.filter((one) => one.kind === "crash" && !isFailing(one));
   const others = all.filter(({ kind }) => kind !== "crash");
   const isComplete = known?.scannedTo === undefined;
   const alerts: Alert[] = [];
@@ -187,6 +188,15 @@ function waits(known: Known | undefined): Alert[] {
       cause: <a href={href("waiting")}>{`${capitalize(threads)} ${crashes.length === 1 ? "has" : "have"} crashed`}</a>,
       follows: "A crashed thread stays unfinished until a program resumes it.",
       since: crashes[0].since,
+    });
+  }
+  if (failing[0]) {
+    const agents = `${isComplete ? "" : "at least "}${count(failing.length, "agent")}`;
+    alerts.push({
+      id: "failing",
+      cause: <a href={href("waiting")}>{`${capitalize(agents)} ${failing.length === 1 ? "makes" : "make"} no progress`}</a>,
+      follows: `${failing[0].agent}: ${failing[0].text}`,
+      since: failing[0].since,
     });
   }
   if (others[0]) {

@@ -76,7 +76,7 @@ export function Waiting({ place }: { place: Place }) {
       {isComplete && all?.length === 0 && (
         <p class="empty">
           This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, quarantined agents,
-          crashed threads, and served agents that keep failing.
+          crashed threads, and agents whose steps fail.
         </p>
       )}
       <ul class="needs">
@@ -399,8 +399,8 @@ function CrashForm({ namespace, one, done }: ItemProps) {
   if (!one.number) {
     return (
       <p>
-        Workers retry this agent until an attempt succeeds. Search their logs for its name, and fix the cause. If a message causes
-        the failure, drop that message with <code>hawser message drop</code>.
+        Fix the cause, and start the agent's program again if it has ended. The program's log has the whole error. If a message
+        causes the failure, drop that message with <code>hawser message drop</code>.
       </p>
     );
   }
