@@ -144,7 +144,7 @@ func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (
 	switch {
 	case err == nil:
 		return d, nil
-	case d.unknown != nil:
+	case d.unknown.HasUnknown():
 		return d, foreign("it has fields that this build does not know, and the check rejected the state", err)
 	}
 	return d, badStateError{fmt.Errorf("check: %w", err)}

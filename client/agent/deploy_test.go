@@ -298,7 +298,7 @@ func TestDeploy_LongCall(t *testing.T) {
 	})
 }
 
-// Claim: a struct without tags changes the keys that a program with exact names reads. A map stands for
+// Claim: a struct keeps the keys that a program with exact names reads, with or without tags. A map stands for
 // that program.
 func TestDeploy_OtherLanguage(t *testing.T) {
 	type untagged struct{ Credits int }
@@ -311,7 +311,7 @@ func TestDeploy_OtherLanguage(t *testing.T) {
 		runChange(d, create)
 		runChange(d, func(s *untagged) { s.Credits++ })
 		runChange(d, add)
-		d.expectState(`{"Credits":2,"credits":1}`)
+		d.expectState(`{"credits":3}`)
 	}, func(d deployment) {
 		runChange(d, create)
 		runChange(d, func(s *tagged) { s.Credits++ })

@@ -36,7 +36,7 @@ func RoleOf(f reflect.StructField) Role {
 		return Excluded
 	case !f.IsExported() && !isEmbeddedStruct:
 		return Unexported
-	case tagName(f) != "":
+	case TagName(f) != "":
 		return Named
 	case isEmbeddedStruct || hasEmbedOption(f):
 		return Inlined
@@ -51,11 +51,11 @@ func IsProtobuf(t reflect.Type) bool {
 }
 
 // NameOf returns the JSON name of a [Named] field.
-func NameOf(f reflect.StructField) string { return cmp.Or(tagName(f), f.Name) }
+func NameOf(f reflect.StructField) string { return cmp.Or(TagName(f), f.Name) }
 
-// tagName returns the name in a field's tag, which is empty if the tag has no valid name. Of a name with a
+// TagName returns the name in a field's tag, which is empty if the tag has no valid name. Of a name with a
 // quote or backslash, encoding/json uses only the identifier at the start.
-func tagName(f reflect.StructField) string {
+func TagName(f reflect.StructField) string {
 	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 	if !strings.ContainsAny(name, "\\'\"`") {
 		return name

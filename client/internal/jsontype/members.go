@@ -69,7 +69,7 @@ func dominant(rivals []reflect.StructField) (reflect.StructField, bool) {
 	for _, f := range rivals {
 		switch {
 		case len(f.Index) > len(rivals[0].Index):
-		case tagName(f) != "":
+		case TagName(f) != "":
 			tagged = append(tagged, f)
 		default:
 			untagged = append(untagged, f)

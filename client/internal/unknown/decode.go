@@ -4,8 +4,8 @@
 package unknown
 
 import (
-	"bytes"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"reflect"
 	"sync"
 	"time"
@@ -14,13 +14,14 @@ import (
 	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
-// Decode decodes data like [exact.Unmarshal] into a new S, and returns the fields that S lacks, or nil.
-// If there are none, and no type in S decodes itself, Decode reads data only once.
+// strict rejects each member that has no field with exactly its name.
+var strict = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true), jsonv2.MatchCaseInsensitiveNames(false))
+
+// Decode decodes data like [exact.Unmarshal] into a new S, and returns the fields that S lacks or spells
+// differently, or nil. If there are none, and no type in S decodes itself, Decode reads data only once.
 func Decode[S any](data []byte) (*S, *Fields, error) {
 	if t := reflect.TypeFor[S](); !decodesItself(t) && !exact.WouldRound(data, t) {
-		state, strict := new(S), json.NewDecoder(bytes.NewReader(data))
-		strict.DisallowUnknownFields()
-		if strict.Decode(state) == nil && len(bytes.Trim(data[strict.InputOffset():], " \t\r\n")) == 0 {
+		if state := new(S); jsonv2.Unmarshal(data, state, strict) == nil {
 			return state, nil, nil
 		}
 	}

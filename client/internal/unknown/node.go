@@ -18,6 +18,8 @@ type node struct {
 	// name is the node's key in its object. text is its JSON, which ends at the offset end.
 	name, text string
 	end        int
+	// nameStart and nameEnd are the offsets of the quoted key.
+	nameStart, nameEnd int
 	// children holds the members of an object or the items of a list. members indexes the former.
 	children []*node
 	members  map[string]*node
@@ -80,17 +82,20 @@ func parseValue(d *json.Decoder, text string) (*node, error) {
 func (n *node) parseChildren(d *json.Decoder, text string) (err error) {
 	for d.More() {
 		var key json.Token
+		before := int(d.InputOffset())
 		if n.members != nil {
 			if key, err = d.Token(); err != nil {
 				return err
 			}
 		}
+		after := int(d.InputOffset())
 		child, err := parseValue(d, text)
 		if err != nil {
 			return err
 		}
 		if name, ok := key.(string); ok {
 			child.name, n.members[name] = name, child
+			child.nameStart, child.nameEnd = before+strings.IndexByte(text[before:after], '"'), after
 		}
 		n.children = append(n.children, child)
 	}

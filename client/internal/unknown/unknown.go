@@ -7,6 +7,8 @@
 // A field is unknown if decoding and encoding the state drops it. The field belongs to its object,
 // and a save adds it to that object's successor: the object behind the same pointer, or an equal copy.
 // A changed struct without a pointer may be another record, so it has no successor. docs/reference/run.md has the rules.
+//
+// The package also keeps the stored spelling of a field that has no name in its tag.
 package unknown
 
 import (
@@ -18,8 +20,16 @@ import (
 	"slices"
 )
 
-// Fields holds the unknown fields of one decoded state. It is immutable, and nil if there are none.
-type Fields struct{ root *node }
+// Fields holds the unknown fields and the stored spellings of one decoded state. It is immutable, and nil if
+// there are none.
+type Fields struct {
+	// root is nil if all fields are known.
+	root      *node
+	spellings spellings
+}
+
+// HasUnknown reports whether the stored state has a field that its type lacks.
+func (f *Fields) HasUnknown() bool { return f != nil && f.root != nil }
 
 // AmbiguousError reports an unknown field whose place in a state cannot be determined.
 type AmbiguousError struct{ field, reason string }
@@ -41,21 +51,28 @@ func Find(stored []byte, state any) (*Fields, error) {
 		return nil, err
 	}
 	root, err := parseState(data, state)
-	if err == nil {
-		err = compare(before, root)
-	}
-	if err != nil || !slices.ContainsFunc(root.tree, func(n *node) bool { return n.unknown != nil }) {
+	if err != nil {
 		return nil, err
 	}
-	return &Fields{root}, nil
+	f := &Fields{spellings: spellings{}}
+	if err := f.compare(before, root); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(root.tree, func(n *node) bool { return n.unknown != nil }) {
+		f.root = root
+	} else if len(f.spellings) == 0 {
+		f = nil
+	}
+	return f, nil
 }
 
-// compare records the unknown fields of each object in known.
-func compare(stored, known *node) (err error) {
+// compare records the unknown fields of each object in known, and the spellings of its other fields.
+func (f *Fields) compare(stored, known *node) (err error) {
 	var sources []*node
 	switch {
 	case stored.text == known.text:
 	case stored.isObject() && known.isObject():
+		f.spellings.record(stored, known)
 		for _, member := range stored.children {
 			if !known.knows(member.name) && stored.members[member.name] == member {
 				known.unknown = append(known.unknown, member)
@@ -69,7 +86,7 @@ func compare(stored, known *node) (err error) {
 	}
 	for i, source := range sources {
 		if source != nil && err == nil {
-			err = compare(source, known.children[i])
+			err = f.compare(source, known.children[i])
 		}
 	}
 	return err
@@ -115,10 +132,21 @@ func agree(a, b *node) bool {
 // addition is an unknown field for an object of the new state.
 type addition struct{ target, field *node }
 
-// Add returns data, the JSON of *state, with the unknown fields. It returns an *AmbiguousError if
-// their place is ambiguous.
+// Add returns data, the JSON of *state, with the unknown fields and the stored spellings. It returns an
+// *AmbiguousError if the place of an unknown field is ambiguous.
 func (f *Fields) Add(data []byte, state any) ([]byte, error) {
 	if f == nil {
+		return data, nil
+	}
+	data, err := f.addUnknown(data, state)
+	if err != nil {
+		return nil, err
+	}
+	return f.spellings.apply(data, state)
+}
+
+func (f *Fields) addUnknown(data []byte, state any) ([]byte, error) {
+	if f.root == nil {
 		return data, nil
 	}
 	root, err := parseState(data, state)

@@ -176,6 +176,51 @@ func TestFields_ClearedField(t *testing.T) {
 	}
 }
 
+// cents reads the former field "n", which held whole dollars.
+type cents struct{ N int }
+
+func (c *cents) UnmarshalJSON(data []byte) error {
+	var members map[string]int
+	err := json.Unmarshal(data, &members)
+	c.N = members["N"] + 100*members["n"]
+	return err
+}
+
+// Claim: an untagged field keeps its stored spelling, also in new records of its type. A tag, a map's key and a
+// name that a decoder distinguishes keep their own.
+func TestFields_Spelling(t *testing.T) {
+	type wallet struct {
+		Credits int             `json:",omitempty"`
+		Owner   string          `json:"Owner,omitempty"`
+		Items   []item          `json:",omitempty"`
+		Named   map[string]item `json:",omitempty"`
+	}
+	addItem := func(w *wallet) { w.Items = append(w.Items, item{ID: 2}); w.Items[0].N++ }
+	for _, c := range []struct {
+		stored string
+		change func(*wallet)
+		want   string
+	}{
+		{`{ "credits" : 100 }`, func(w *wallet) { w.Credits-- }, `{"credits":99}`},
+		{`{"credits":0}`, func(w *wallet) { w.Credits++ }, `{"credits":1}`},
+		{`{"credits":100,"coupon":"x"}`, func(w *wallet) { w.Credits-- }, `{"credits":99,"coupon":"x"}`},
+		{`{"items":[{"id":1,"n":1}]}`, addItem, `{"items":[{"id":1,"n":2},{"id":2,"n":0}]}`},
+		{`{"Items":[{"ID":1,"N":1}]}`, addItem, `{"Items":[{"ID":1,"N":2},{"ID":2,"N":0}]}`},
+		{`{"owner":"ann"}`, func(*wallet) {}, `{"Owner":"ann"}`},
+		{`{"Named":{"n":{"n":1}}}`, func(w *wallet) { w.Named["N"] = item{} }, `{"Named":{"N":{"ID":0,"n":0},"n":{"ID":0,"n":1}}}`},
+	} {
+		if saved, err := step(t, []byte(c.stored), c.change); err != nil || string(saved) != c.want {
+			t.Errorf("%s: got %s, %v; want %s", c.stored, saved, err, c.want)
+		}
+	}
+	if saved, err := step(t, []byte(`{"n":3}`), func(*cents) {}); err != nil || string(saved) != `{"N":300}` {
+		t.Errorf("got %s, %v; want 300 cents", saved, err)
+	}
+	if _, fields, err := unknown.Decode[wallet]([]byte(`{"credits":1}`)); err != nil || fields.HasUnknown() {
+		t.Errorf("another spelling counts as an unknown field, or fails: %v", err)
+	}
+}
+
 // Claim: Decode accepts the same texts as package json. A save without changes keeps the state,
 // and a second save changes no byte.
 func FuzzDecode(f *testing.F) {
