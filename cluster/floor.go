@@ -72,15 +72,35 @@ func chooseFirstLevel(isNew bool, members map[string]*peerpb.TermResponse) (leve
 	return level, older
 }
 
-// pollMembers returns the status of the other members that respond.
+// pollMembers returns the status of the other members that are running.
 func (n *Node) pollMembers(ctx context.Context, term uint64) map[string]*peerpb.TermResponse {
-	var ids []string
-	for _, s := range n.replica.Configuration().Servers {
-		ids = append(ids, s.ID)
-	}
-	return async.PollAll(ctx, floorPollTimeout, async.Except(ids, n.id), func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
+	others := n.otherMemberIDs()
+	answers := async.PollAll(ctx, floorPollTimeout, others, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
 		return peer.Call(ctx, n.port, id, peerpb.PeerClient.Term, &peerpb.TermRequest{Leader: n.id, Term: term}, grpc.WaitForReady(true))
 	})
+	addLateMembers(answers, others, n.olderLevels())
+	return answers
+}
+
+// addLateMembers adds the members that have not answered in time, as behind a slow link, although gossip
+// knows their levels. Gossip does not show a hold, so each counts as holding.
+func addLateMembers(answers map[string]*peerpb.TermResponse, members []string, levels map[string]uint32) {
+	for _, id := range members {
+		if level, isKnown := levels[id]; isKnown && answers[id] == nil {
+			answers[id] = &peerpb.TermResponse{FeatureLevel: level, HoldNanos: int64(HoldUntilFinished)}
+		}
+	}
+}
+
+// olderLevels returns the feature levels of the nodes that run an earlier version, according to gossip.
+func (n *Node) olderLevels() map[string]uint32 {
+	levels := map[string]uint32{}
+	for id, m := range n.gossipMembers() {
+		if m.Liveness == gossip.Alive && m.MetaKnown && m.Meta.FeatureLevel < fsm.MaxLevel {
+			levels[id] = m.Meta.FeatureLevel
+		}
+	}
+	return levels
 }
 
 // stepDownFor transfers the leadership to one of the given members. If none of them votes, this node
@@ -115,14 +135,11 @@ func (n *Node) belowFloor() string {
 	if !isBelowFloor(info) {
 		return ""
 	}
-	members := n.gossipMembers()
-	maps.DeleteFunc(members, func(_ string, m gossip.Member) bool {
-		return m.Liveness != gossip.Alive || !m.MetaKnown || m.Meta.FeatureLevel >= fsm.MaxLevel
-	})
-	if len(members) == 0 {
+	older := n.olderLevels()
+	if len(older) == 0 {
 		return fmt.Sprintf("the leader has not yet raised the feature level from %d", info.Level)
 	}
-	return describeFloor(info.Level, slices.Sorted(maps.Keys(members)))
+	return describeFloor(info.Level, slices.Sorted(maps.Keys(older)))
 }
 
 func isBelowFloor(info fsm.Info) bool {
@@ -137,28 +154,39 @@ func describeFloor(level uint32, older []string) string {
 // checkHold refuses --hold-upgrade for a directory below the floor, because the first leader of this version
 // would end the hold. It runs before Raft starts, so the earlier version can still use the directory.
 func (n *Node) checkHold(unapplied iter.Seq[fsm.Entry]) error {
-	info := n.machine.Info()
-	if n.cfg.HoldUpgrade == 0 || !isBelowFloor(info) {
+	if n.cfg.HoldUpgrade == 0 || !endsBelowFloor(n.machine.Info(), unapplied) {
 		return nil
-	}
-	for entry := range unapplied { // after a power cut, a node may not know that its last entries are committed
-		if reachesFloor(entry) {
-			return nil
-		}
 	}
 	return &halt.Error{
 		Reason: halt.Directory, Where: n.dir.Path(),
-		Err: fmt.Errorf("the data is at feature level %d, and this version can hold an upgrade only from level %d", info.Level, fsm.MinLevel),
+		Err: fmt.Errorf("the data is below feature level %d, so this version cannot hold its upgrade", fsm.MinLevel),
 		Hint: "take a backup with the earlier version, stop all nodes, and start them with this version and without --hold-upgrade; " +
 			`if the cluster holds an earlier upgrade, run "hawser cluster finish-upgrade" first`,
 	}
 }
 
-// reachesFloor reports whether a log entry raises the feature level to the floor or above.
-func reachesFloor(entry fsm.Entry) bool {
-	if entry.Kind != fsm.EntryCommand {
+// endsBelowFloor reports whether a state would be below the floor after the rest of its log. A node that was
+// killed may not know that those entries are committed, so its state can still be empty. A new cluster never
+// ends below the floor, because its first command shares an entry with the raise.
+func endsBelowFloor(info fsm.Info, unapplied iter.Seq[fsm.Entry]) bool {
+	if info.Level >= fsm.MinLevel {
 		return false
 	}
+	isBelow := isBelowFloor(info)
+	for entry := range unapplied {
+		if entry.Kind != fsm.EntryCommand {
+			continue
+		}
+		if reachesFloor(entry) {
+			return false
+		}
+		isBelow = true
+	}
+	return isBelow
+}
+
+// reachesFloor reports whether an entry with commands raises the feature level to the floor or above.
+func reachesFloor(entry fsm.Entry) bool {
 	batch, err := fsm.DecodeBatch(entry.Data)
 	return err == nil && slices.ContainsFunc(batch.Commands, func(c fsm.Command) bool {
 		raise, ok := c.(*fsm.RaiseLevel)

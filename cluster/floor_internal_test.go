@@ -42,6 +42,49 @@ func TestChooseFirstLevel(t *testing.T) {
 	}
 }
 
+// Claim: an older member that only gossip hears keeps a leader from raising the level. An answer counts
+// before gossip, and a node that is no member does not count.
+func TestAddLateMembers(t *testing.T) {
+	answers := map[string]*peerpb.TermResponse{"upgraded": {FeatureLevel: fsm.MaxLevel}}
+	gossiped := map[string]uint32{"upgraded": fsm.MinLevel - 1, "older": fsm.MinLevel - 1, "previous": fsm.MinLevel, "stranger": fsm.MinLevel - 1}
+	addLateMembers(answers, []string{"upgraded", "older", "previous", "down"}, gossiped)
+	if _, older := chooseFirstLevel(false, answers); !slices.Equal(older, []string{"older", "previous"}) {
+		t.Errorf("the leader waits for %q", older)
+	}
+}
+
+// Claim: the whole log decides whether a directory is below the floor, however little of it is applied.
+func TestEndsBelowFloor(t *testing.T) {
+	entry := func(commands ...fsm.Command) fsm.Entry {
+		var encoded [][]byte
+		for _, c := range commands {
+			encoded = append(encoded, fsm.AppendCommand(nil, c))
+		}
+		return fsm.Entry{Kind: fsm.EntryCommand, Data: fsm.AppendBatch(nil, fsm.BatchID{}, 1, encoded)}
+	}
+	id := [16]byte{1}
+	members, start := fsm.Entry{Kind: fsm.EntryConfiguration}, &fsm.LeaderStart{Term: 2, Node: "a", ClusterID: id, Generation: 1}
+	empty, old := fsm.Info{Level: 1}, fsm.Info{ClusterID: id, Level: fsm.MinLevel - 1}
+	for name, test := range map[string]struct {
+		state fsm.Info
+		log   []fsm.Entry
+		want  bool
+	}{
+		"an empty directory":          {empty, nil, false},
+		"before the first election":   {empty, []fsm.Entry{members}, false},
+		"a new cluster, unapplied":    {empty, []fsm.Entry{members, entry(start, &fsm.RaiseLevel{Level: fsm.MaxLevel})}, false},
+		"previous release, unapplied": {empty, []fsm.Entry{members, entry(start), entry(&fsm.RaiseLevel{Level: fsm.MinLevel})}, false},
+		"older release, unapplied":    {empty, []fsm.Entry{members, entry(start), entry(&fsm.RaiseLevel{Level: fsm.MinLevel - 1})}, true},
+		"older release, applied":      {old, nil, true},
+		"an unapplied raise":          {old, []fsm.Entry{entry(&fsm.RaiseLevel{Level: fsm.MinLevel})}, false},
+		"at the floor":                {fsm.Info{ClusterID: id, Level: fsm.MinLevel}, []fsm.Entry{entry(start)}, false},
+	} {
+		if got := endsBelowFloor(test.state, slices.Values(test.log)); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
 // Claim: clients and nodes agree on the floor.
 func TestFloor_OfClients(t *testing.T) {
 	if wire.OldestLevel != fsm.MinLevel {
