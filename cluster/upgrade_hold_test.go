@@ -4,11 +4,13 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/fsm"
@@ -65,5 +67,25 @@ func TestNode_HoldsAnUpgrade(t *testing.T) {
 		simtest.Run(t, func(t *testing.T) {
 			await(t, start(t, "", cluster.HoldUntilFinished), false)
 		})
+	})
+}
+
+// Claim: while an upgrade is held, a node refuses a save with step commits for good. It does not leave that
+// to the leader, which may run the previous release and drop them.
+func TestNode_HoldRefusesStepCommits(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		agent := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
+			cfg.DataDir, cfg.HoldUpgrade = compat.Data(t, compat.Previous(t)), cluster.HoldUntilFinished
+		}).Client().Agent("restored")
+		noEffects := func(func(client.ArchivedEffect, error) bool) {}
+		restored, err := agent.RestoreJournal(t.Context(), client.ArchivedJournal{Effects: noEffects, StepCommits: [][]byte{{1}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = agent.Save(t.Context(), []byte("state"), restored)
+		if !errors.Is(err, hawser.ErrUnimplemented) || hawser.ReasonOf(err) != hawser.ReasonFeatureLevel {
+			t.Fatalf("got %v", err)
+		}
 	})
 }
