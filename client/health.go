@@ -90,8 +90,7 @@ func (c *Client) listFindings(ctx context.Context, req *hawserv1.ListFindingsReq
 // ObserveMetrics sends up to hawser.MaxMetricSets sets of metrics, oldest first, and returns a
 // verdict for each. The cluster compares each set with the agent's earlier sets, and stores it. The
 // agent need not exist, and no claim is needed. [Client.Findings] lists an anomalous set for an
-// hour. If a response is lost, the sets may be stored twice. The error matches
-// hawser.ErrUnimplemented while a node is too old.
+// hour. If a response is lost, the sets may be stored twice.
 func (a *Agent) ObserveMetrics(ctx context.Context, sets ...map[string]float64) ([]hawser.MetricVerdict, error) {
 	if a.err != nil {
 		return nil, a.err

@@ -85,7 +85,7 @@ func BenchmarkIncrement_Saves(b *testing.B) {
 			saves = append(saves, own...)
 		})
 	}
-	time.Sleep(*incrementEvery) // the nodes raise the feature level, and write the full archive
+	time.Sleep(*incrementEvery) // the nodes write the full archive
 	measured := time.Now()
 	for b.Loop() {
 		time.Sleep(*incrementEvery)

@@ -222,8 +222,7 @@ func TestBackup_RotationDuringIncrements(t *testing.T) {
 	}
 }
 
-// Claim: a chain has the cluster's tokens even if its archive has none, as when an operator has written it
-// with release 0.3.0.
+// Claim: a chain has the cluster's tokens even if its archive has none.
 func TestBackup_ArchiveWithoutTokens(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -15,36 +15,16 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
-
-// startUpgraded starts a cluster and waits until it reaches the feature level that allows long
-// effect results.
-func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
-	t.Helper()
-	cluster := simtest.StartCluster(t, nodes)
-	a := cluster.Client().Agent("probe")
-	if _, err := a.Save(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	cluster.Eventually("the feature level rises", func() error {
-		_, err := a.FinishEffect(t.Context(), "none", make([]byte, hawser.MaxEffectResult+1), client.EffectNonce(hawser.NewNonce()))
-		if errors.Is(err, hawser.ErrNotFound) {
-			return nil
-		}
-		return fmt.Errorf("a long result: %w", err)
-	})
-	return cluster
-}
 
 // Claim: a long effect result is stored, and can be read through any node and through a fork. A
 // result above the size limit fails in the first attempt, and the effect never runs again.
 func TestEffects_LongResults(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		cluster := startUpgraded(t, 3)
+		cluster := simtest.StartCluster(t, 3)
 		a := cluster.Client().Agent("reader")
 		if _, err := a.Save(t.Context(), []byte("start")); err != nil {
 			t.Fatal(err)
@@ -99,7 +79,7 @@ func TestEffects_LongResults(t *testing.T) {
 func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		cluster := startUpgraded(t, 1)
+		cluster := simtest.StartCluster(t, 1)
 		var gaveUp atomic.Bool
 		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, RequestTimeout: 3 * time.Second, OnCall: func(call client.Call) {
 			if call.Op == "finish effect" && call.Err != nil {
@@ -146,7 +126,7 @@ func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 // records the outcome when it next owns the agent and reaches the same effect.
 func TestEffects_LateOutcome(t *testing.T) {
 	t.Parallel()
-	cluster := startUpgraded(t, 1)
+	cluster := simtest.StartCluster(t, 1)
 	a := cluster.Client().Agent("buyer")
 	claim := func() *client.Claim {
 		own, err := a.Claim(t.Context())

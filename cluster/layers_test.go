@@ -113,7 +113,7 @@ func saveCommand(agent string, state []byte, head uint64) *history.Save {
 	return s
 }
 
-// startLayers starts three nodes, and returns them at the newest feature level.
+// startLayers starts three nodes.
 func startLayers(b *testing.B) (c *hawsertest.Cluster, leader int) {
 	b.Helper()
 	c = hawsertest.StartCluster(b, 3)

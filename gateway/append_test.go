@@ -20,7 +20,6 @@ type appender struct {
 
 func newAppender(t *testing.T, a *api) *appender {
 	t.Helper()
-	a.claimDue(dueBody(1, ""), 0) // waits for feature level 4
 	a.call("PUT", "/v1/state/log", "[]").want(t, 201, "")
 	return &appender{a, []string{"", "[]"}}
 }

@@ -40,10 +40,6 @@ func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd i
 func TestMetrics_AreScored(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		cluster.Eventually("the feature level", func() error {
-			_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
-			return err
-		})
 		a := serve(t, cluster, 0)
 		observe := func(latency float64) (v hawser.MetricVerdict) {
 			t.Helper()
@@ -98,10 +94,6 @@ func TestMetrics_OutliveTheLeader(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
 		agent := cluster.Client().Agent("a")
-		cluster.Eventually("the feature level", func() error {
-			_, err := agent.ObserveMetrics(t.Context(), map[string]float64{"latency": 200})
-			return err
-		})
 		teach(t, agent, 50, 200)
 		cluster.KillLeader()
 		var verdicts []hawser.MetricVerdict

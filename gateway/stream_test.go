@@ -81,18 +81,11 @@ func appendBody(values, more string) string {
 	return fmt.Sprintf(`{"writer": %q, "sequence": 1, "entries": [{"step": "s", "attempt": "1", "values": [%s]}]%s}`, hawser.NewLeaseID(), values, more)
 }
 
-// startStreams starts a cluster, and waits until it supports streams.
+// startStreams starts a cluster, and returns it with the API of its leader.
 func startStreams(t *testing.T, nodes int, options ...hawsertest.Option) (*hawsertest.Cluster, *api) {
 	t.Helper()
 	c := hawsertest.StartCluster(t, nodes, options...)
-	a := serve(t, c, c.Leader())
-	c.Eventually("feature level 4", func() error {
-		if got := a.call("POST", "/v1/streams/probe", appendBody("1", "")); got.StatusCode != http.StatusNotFound {
-			return fmt.Errorf("got %s", got.body)
-		}
-		return nil
-	})
-	return c, a
+	return c, serve(t, c, c.Leader())
 }
 
 // A reader may arrive before the agent. It resumes at another node after the leader's death without

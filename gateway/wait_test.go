@@ -16,7 +16,6 @@ import (
 // with the fence.
 func claimChat(a *api) (lease, fence string) {
 	a.t.Helper()
-	a.claimDue(dueBody(1, ""), 0) // waits for feature level 4
 	a.call("PUT", "/v1/state/chat/a", "one", "Hawser-Label: hawser.queue=chat,hawser.wake=0,run=open").want(a.t, 201, "")
 	got := a.claimDue(dueBody(1, `, "wait_ms": 10000`), 1).Claims[0]
 	return got.Lease, "Hawser-Fence: " + got.Fence

@@ -14,7 +14,7 @@ import (
 )
 
 // Claim: an archive gets format 4 exactly if it has a retention rule for finished agents, so that
-// older releases reject it by its format number. The other fields of the header are preserved, also
+// a reader without that rule rejects it by its format number. The other fields of the header are preserved, also
 // in a copy from which agents were removed.
 func TestWriter_FormatFollowsThePolicies(t *testing.T) {
 	position := Position{Offset: 300, Time: 301}

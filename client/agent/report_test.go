@@ -327,10 +327,6 @@ func TestReport_HungAgentStaysListed(t *testing.T) {
 func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		cluster.Eventually("the feature level", func() error {
-			_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
-			return err
-		})
 		sent := 0
 		process := func(count int, latency float64) (last anomaly.Verdict) {
 			d, err := anomaly.New(anomaly.Config{})

@@ -150,14 +150,6 @@ func (p *peerProgress) with(id string, f func(*PeerProgress)) {
 	f(peer)
 }
 
-// matched records that a peer has installed a snapshot that ends at index.
-func (p *peerProgress) matched(id string, index uint64, now time.Time) {
-	p.with(id, func(peer *PeerProgress) {
-		peer.Match, peer.Contact = max(peer.Match, index), now
-		peer.Followed = now
-	})
-}
-
 // accepted records that a peer has accepted a replication request at the time now.
 func (p *peerProgress) accepted(id string, req *raft.AppendEntriesRequest, now time.Time) {
 	p.with(id, func(peer *PeerProgress) {

@@ -16,7 +16,7 @@ func saveEntry(t *testing.T, index, term uint64) *raft.Log {
 }
 
 // Claim: a follower commits only the entries that a request confirms, although its log is longer and the
-// leader's commit index is higher. The leader runs raft's own transport, as older releases do.
+// leader's commit index is higher. The leader runs raft's own transport, which has no such limit.
 func TestReceive_CommitsOnlyConfirmedEntries(t *testing.T) {
 	// The follower has the entries 2 and 3 of term 2. The leader of term 3 has replaced entry 3.
 	kept, stale, replacement := saveEntry(t, 2, 2), saveEntry(t, 3, 2), saveEntry(t, 3, 3)
@@ -68,7 +68,7 @@ func TestReceive_CommitsOnlyConfirmedEntries(t *testing.T) {
 }
 
 // Claim: a leader sends no commit index beyond the entries of a request, also after it has shortened a
-// batch for a slow link. The follower runs raft's own transport, as older releases do.
+// batch for a slow link. The follower runs raft's own transport, which has no such limit.
 func TestSend_CommitsOnlyConfirmedEntries(t *testing.T) {
 	batch := []*raft.Log{saveEntry(t, 8, 3), saveEntry(t, 9, 3)}
 	for name, c := range map[string]struct {

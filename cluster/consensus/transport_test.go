@@ -460,8 +460,7 @@ func TestTransport_RefusesDamagedEntries(t *testing.T) {
 }
 
 // The transport handles a leader's snapshot offer itself: no snapshot reaches raft, and no response
-// asks the leader for the snapshot's data. Leaders of older releases understand all responses. Data
-// that arrives anyway is read and discarded.
+// asks the leader for the snapshot's data. Data that arrives anyway is read and discarded.
 func TestTransport_AnswersOffers(t *testing.T) {
 	const fetches = "this node fetches a checkpoint itself"
 	for name, c := range map[string]struct {

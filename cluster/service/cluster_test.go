@@ -20,7 +20,7 @@ import (
 )
 
 // A call or stream addressed to another cluster is rejected before anything is executed. A call
-// that names no cluster, as from an older client, is accepted.
+// that names no cluster is accepted.
 func TestService_RefusesCallsForAnotherCluster(t *testing.T) {
 	s, _ := start(t)
 	unary, stream := pathOf(s, nil).Unary, pathOf(s, nil).Stream

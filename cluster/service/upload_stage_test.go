@@ -106,7 +106,7 @@ func TestGapFor(t *testing.T) {
 		}{
 			"patient":        {said(time.Minute), maxPartGap},
 			"short patience": {said(time.Second), 5 * time.Millisecond},
-			"an old client":  {t.Context(), 6 * time.Millisecond},
+			"no timeout":     {t.Context(), 6 * time.Millisecond},
 			"a deadline":     {bounded, 5 * time.Millisecond},
 		} {
 			if got := gapFor(tt.ctx, 800*record.PartSize-1); got != tt.want {

@@ -170,7 +170,7 @@ func TestClusterRecover_InPlace(t *testing.T) {
 func checkRetentionPause(t *testing.T, run func(args ...string) string) {
 	t.Helper()
 	const paused = "retention is paused after a restore"
-	cmdtest.Eventually(t, func() bool { return strings.Contains(run("retention", "show"), paused) }) // the feature level may still be rising
+	cmdtest.Eventually(t, func() bool { return strings.Contains(run("retention", "show"), paused) })
 	for _, resumed := range []string{"resumed", "retention is not paused"} {
 		for _, args := range [][]string{{"retention", "show"}, {"retention", "set", "crew", "--keep-last", "1"}, {"cluster", "status"}, {"doctor"}} {
 			if got := run(args...); strings.Contains(got, paused) != (resumed == "resumed") {

@@ -73,7 +73,7 @@ func TestSnapshot_Work(t *testing.T) {
 
 	dir := t.TempDir()
 	file := filepath.Join(dir, "all.hawser")
-	cmdtest.Eventually(t, func() bool { // a new cluster raises its feature level after a short delay
+	cmdtest.Eventually(t, func() bool {
 		saved := f.Want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces", "--force")
 		return strings.HasPrefix(saved.Stdout, "saved 4 agents with 6 versions, 2 messages, 2 effects, 2 transactions and 1 cut")
 	})

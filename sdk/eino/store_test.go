@@ -5,7 +5,6 @@ package eino_test
 
 import (
 	"bytes"
-	"errors"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -93,16 +92,7 @@ func TestStore_SavesDifferences(t *testing.T) {
 // Claim: reading, changing or deleting a forked checkpoint does not affect the original, even after
 // an undelete.
 func TestStore_ForkIsIndependent(t *testing.T) {
-	ctx := t.Context()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
-	cluster.Eventually("deletes can be undone", func() error {
-		status, err := c.Cluster().Status(ctx)
-		if err == nil && status.FeatureLevel < 3 {
-			return errors.New("a new cluster starts at a lower feature level")
-		}
-		return err
-	})
+	ctx, c := t.Context(), hawsertest.Start(t)
 	store := eino.Store{Client: c}
 	must := func(err error) {
 		t.Helper()

@@ -116,7 +116,7 @@ func startGrowing(t *testing.T, agents int, wrapper func(node int) []string) *gr
 		t.Cleanup(func() { _ = c.Close() })
 		g.conns = append(g.conns, c)
 	}
-	if agents < 10_000 || *growthLevel < 3 { // nodes preload agents only in large stores, and only from feature level 3
+	if agents < 10_000 { // nodes preload agents only in large stores
 		return g
 	}
 	for i := range g.Nodes() {

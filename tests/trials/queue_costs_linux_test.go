@@ -165,10 +165,6 @@ func fillAgents(t *testing.T, f *cmdtest.Cluster, prefix string, n int, opts ...
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints(), Instance: "filler", MaxCachedBytes: -1})
 	cmdtest.NoError(t, err)
 	defer c.Close()
-	// Wait until the new node has reached feature level 4, at which ClaimDue succeeds. Agents that
-	// were saved before then would enter their queue only after a backfill.
-	_, err = c.ClaimDue(t.Context(), client.DueRequest{Prefix: "unused", Max: 1})
-	cmdtest.NoError(t, err)
 	begin := time.Now()
 	var next atomic.Int64
 	var group sync.WaitGroup

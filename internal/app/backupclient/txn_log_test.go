@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// exportStream sets the fields of an export request that releases 0.5.0 and 0.6.0 lack.
+// exportStream limits an export request to the formats without fences.
 type exportStream struct {
 	grpc.ClientStream
 	knowsLog bool
@@ -34,7 +34,7 @@ func (s exportStream) SendMsg(m any) error {
 	return s.ClientStream.SendMsg(m)
 }
 
-// dialExporter returns a client whose exports are those of release 0.6.0 if knowsLog is set, or else of 0.5.0.
+// dialExporter returns a client whose exports have no fences, and the transaction log only if knowsLog is set.
 func dialExporter(t *testing.T, endpoint string, knowsLog bool) *client.Client {
 	t.Helper()
 	wrap := func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
@@ -109,9 +109,9 @@ func TestRestore_TxnLog(t *testing.T) {
 	})
 }
 
-// Claim: a client of release 0.5.0 gets an archive in a format that it knows, even if it requests an
+// Claim: a client that does not ask for the log gets an archive in a format without it, even if it requests an
 // increment. That archive lacks the log, so no chain can begin with it.
-func TestSave_EarlierClient(t *testing.T) {
+func TestSave_WithoutTheLog(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		nodes := simtest.StartCluster(t, 1, simtest.InMemory)
 		fillLog(t, nodes.Client())

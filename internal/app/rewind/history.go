@@ -96,7 +96,7 @@ func (a *agentCheck) visit(v hawser.Version) uint64 {
 
 // isUnreadable reports whether the data does not exist, or the caller's role withholds it.
 func isUnreadable(err error) bool {
-	codes := []hawser.Code{hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodePermissionDenied, hawser.CodeUnimplemented}
+	codes := []hawser.Code{hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodePermissionDenied}
 	return slices.Contains(codes, hawser.CodeOf(err))
 }
 

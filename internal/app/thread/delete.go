@@ -210,7 +210,7 @@ func (d deletion) endClaim(ctx context.Context, name string) error {
 	case !errors.Is(err, hawser.ErrNotFound):
 		return err
 	}
-	// Below feature level 7, only the role operate can end the claim.
+	// Another owner may have claimed the name meanwhile.
 	if isClaimed, err := isOnlyClaimed(ctx, a); err != nil || !isClaimed {
 		return err
 	}

@@ -257,7 +257,7 @@ func TestLine_Deadline(t *testing.T) {
 	})
 }
 
-// Calls to a node of an earlier release are made directly, without trying a stream each time.
+// Calls to a node that multiplexes nothing are made directly, without trying a stream each time.
 func TestLine_NodeWithoutExchanges(t *testing.T) {
 	n := (&node{save: echo}).start(false)
 	defer n.stop()

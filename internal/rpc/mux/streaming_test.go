@@ -36,16 +36,16 @@ func (n *node) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamingSe
 }
 
 // A restore returns the same contents and error when it is multiplexed, too large, explicitly
-// direct, or sent to an earlier release.
+// direct, or sent to a node that does not multiplex it.
 func TestLine_Restore(t *testing.T) {
 	short, long := bytes.Repeat([]byte("s"), 100), bytes.Repeat([]byte("l"), MaxResponse*3/4)
 	refusal := wire.ToStatus(&hawser.Error{Code: hawser.CodeNotFound, Op: "restore"}, wire.Leader{})
 	for name, tt := range map[string]struct {
-		restored [][]byte
-		err      error
-		options  []grpc.CallOption
-		earlier  bool
-		size     int64
+		restored  [][]byte
+		err       error
+		options   []grpc.CallOption
+		isUnknown bool
+		size      int64
 		// restores is the expected number of handler invocations for two calls. streams is the
 		// expected number of gRPC streams, including the multiplexed one.
 		restores, streams int64
@@ -56,12 +56,12 @@ func TestLine_Restore(t *testing.T) {
 		"known as long":   {restored: [][]byte{long, long}, options: []grpc.CallOption{Direct()}, restores: 2, streams: 2},
 		"checked as long": {restored: [][]byte{long, long}, size: MaxResponse + 1, restores: 2, streams: 3},
 		"refused":         {err: refusal, restores: 2, streams: 1},
-		"an earlier node": {restored: [][]byte{short}, earlier: true, restores: 2, streams: 3},
+		"not multiplexed": {restored: [][]byte{short}, isUnknown: true, restores: 2, streams: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := (&node{restored: tt.restored, err: tt.err, announced: tt.size}).start(true)
 			defer n.stop()
-			if tt.earlier {
+			if tt.isUnknown {
 				delete(n.exchanges.methods, hawserv1.State_Restore_FullMethodName)
 			}
 			var line Client
@@ -159,13 +159,13 @@ func (n *node) Transact(_ *hawserv1.TransactRequest, stream grpc.ServerStreaming
 }
 
 // The client receives a transaction's outcome or error, whether it is in the first message, in a
-// later one, or from an earlier release.
+// later one, or from a node that does not multiplex the call.
 func TestLine_Transact(t *testing.T) {
 	refusal := wire.ToStatus(&hawser.Error{Code: hawser.CodeNotFound, Op: "begin transaction"}, wire.Leader{})
 	for name, tt := range map[string]struct {
-		told    []hawser.TxnState
-		err     error
-		earlier bool
+		told      []hawser.TxnState
+		err       error
+		isUnknown bool
 		// want lists the states that each of two calls must receive. begun is the expected number
 		// of handler invocations for both calls. streams is the expected number of gRPC streams,
 		// including the multiplexed one.
@@ -178,12 +178,12 @@ func TestLine_Transact(t *testing.T) {
 			begun: 4, streams: 3,
 		},
 		"refused":         {err: refusal, begun: 2, streams: 1},
-		"an earlier node": {told: []hawser.TxnState{hawser.TxnCommitted}, earlier: true, want: []hawser.TxnState{hawser.TxnCommitted}, begun: 2, streams: 3},
+		"not multiplexed": {told: []hawser.TxnState{hawser.TxnCommitted}, isUnknown: true, want: []hawser.TxnState{hawser.TxnCommitted}, begun: 2, streams: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := (&node{states: tt.told, err: tt.err}).start(true)
 			defer n.stop()
-			if tt.earlier {
+			if tt.isUnknown {
 				delete(n.exchanges.methods, hawserv1.Transactions_Transact_FullMethodName)
 			}
 			var line Client

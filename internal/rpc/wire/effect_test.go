@@ -31,11 +31,11 @@ func TestConvert_EffectRoundTrips(t *testing.T) {
 	}
 }
 
-// Claim: a missing result is distinct from an empty result, also with older clients and nodes.
+// Claim: a missing result is distinct from an empty result, also by its size, and as a stored placeholder.
 func TestConvert_EffectResultGone(t *testing.T) {
 	m := EffectToProto(hawser.Effect{State: hawser.EffectDone, ResultGone: true})
 	if m.GetResultSize() == 0 {
-		t.Error("older clients see an empty result")
+		t.Error("the size is that of an empty result")
 	}
 	for _, m := range []*hawserv1.Effect{m, {Result: []byte(hawser.EffectResultNotKept), ResultSize: uint64(len(hawser.EffectResultNotKept))}} {
 		if e := EffectFromProto(m); !e.ResultGone || e.Result != nil || e.ResultSize != 0 {

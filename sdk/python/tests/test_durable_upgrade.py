@@ -79,7 +79,7 @@ def test_an_old_run_goes_on(old: Any, run: str) -> None:
             durable.answer(run, answer, question=question, hawser=old)
         until(lambda: "result" in agent.load())
     assert (agent.load()["result"], old_shop.calls) == (result, calls)
-    # Workers of 0.1.0 need this label.
+    # The run stays in the queue of its format.
     assert agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]
 
 

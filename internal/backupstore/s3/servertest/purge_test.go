@@ -21,13 +21,6 @@ func TestBucket_Purge(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Backup = cluster.Backup{To: b, Every: 3 * time.Second}
 	}))
-	c.Eventually("a new cluster has the newest feature level", func() error {
-		status, err := c.Client().Cluster().Status(t.Context())
-		if err == nil && status.FeatureLevel < 2 {
-			err = errors.New("not yet")
-		}
-		return err
-	})
 	agent := c.Client().Agent("purged")
 	for _, a := range []*client.Agent{agent, c.Client().Agent("other")} {
 		if _, err := a.Save(t.Context(), []byte("x")); err != nil {
