@@ -204,8 +204,7 @@ export interface Cluster {
   agents: number;
   members: Member[];
   notes: string[];
-  /** Nodes before 0.4.0 omit it. */
-  unreported?: string[];
+  unreported: string[];
   conditions: Condition[];
   /** The leader and the members that answer it, if the leader has reported them. */
   responsive?: string[];

@@ -26,10 +26,7 @@ interface Trend {
   missing: string[];
 }
 
-/**
- * Shows three charts if the user may read the whole cluster. Nodes of older releases do not provide
- * the data.
- */
+/** Shows three charts if the user may read the whole cluster. */
 export function Charts({ members }: { members: readonly Member[] }) {
   const { data, error } = useLoad(
     async (signal) => ((await isAllowed("trend", signal)) ? fetchJSON<Trend>("cluster/trend", { signal }) : undefined),

@@ -70,7 +70,7 @@ function NodeCard({ member, cluster }: { member: Member; cluster: Cluster }) {
 function raftState(member: Member, cluster: Cluster): string {
   if (member.leader) return "leader";
   if (!cluster.leader) return "waiting for a leader";
-  if (cluster.unreported?.includes(member.id)) return "follower"; // its index may be outdated
+  if (cluster.unreported.includes(member.id)) return "follower"; // its index may be outdated
   const lag = cluster.commit_index - member.applied_index;
   return lag < maxLag ? "follower, up to date" : `follower, ${digits(lag)} entries behind`;
 }

@@ -25,7 +25,7 @@ function quorumOf(cluster: Nodes): number {
  * that of a new leader may not do yet. Otherwise gossip decides.
  */
 export function isUp(member: Node, cluster: Nodes): boolean {
-  const { responsive = [], unreported = [] } = cluster;
+  const { responsive = [], unreported } = cluster;
   const answering = votersOf(cluster).filter(({ id }) => responsive.includes(id));
   if (answering.length >= quorumOf(cluster)) return responsive.includes(member.id);
   // A slow status alone must not mark a node of a working cluster as down.

@@ -24,7 +24,7 @@ export interface Waiting {
   text?: string;
   /** The effect's idempotency key at the called service. */
   key?: string;
-  /** The effect's attempt whose outcome is unknown. Older nodes omit it. */
+  /** The effect's attempt whose outcome is unknown. */
   attempt?: number;
   instance?: string;
 }

@@ -158,10 +158,6 @@ test("all kinds of steps", () => {
 // Claim: the newest event is listed first, and a search filters the list. The address keeps the
 // search.
 test("what happened has the newest first, and a filter", async () => {
-  const level = async () =>
-    ((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number })
-      .feature_level;
-  for (let i = 0; i < 300 && (await level()) < 2; i++) await new Promise((resolve) => setTimeout(resolve, 100)); // a new cluster starts at feature level 1
   for (const name of ["first", "second", "third"]) await quarantine(`order/${name}`);
   const { page, faults } = await openConsole(browser, hawser.url, "#/history/order");
   const items = page.locator(".moments > li");

@@ -121,10 +121,6 @@ test("versions by keyboard", async () => {
 // Claim: a consumed message stays in the timeline, with the agent that sent it. The node keeps no
 // other details of the message.
 test("old messages stay in their lane", async () => {
-  const level = async () =>
-    ((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number })
-      .feature_level;
-  for (let i = 0; i < 300 && (await level()) < 2; i++) await new Promise((resolve) => setTimeout(resolve, 100)); // a new cluster starts at feature level 1
   const reader = hawser.agent("mail/reader");
   await reader.save(1);
   await hawser.agent("mail/writer").save(1, { send: [["mail/reader", "hello"]] });

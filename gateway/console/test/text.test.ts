@@ -83,6 +83,7 @@ test("the sentence about nodes", () => {
     nodesSentence({
       leader,
       responsive,
+      unreported: [],
       members: Array.from(states, (state, i) => ({
         id: `n${i + 1}`,
         role: state === "s" ? "standby" : "voter",

@@ -19,7 +19,6 @@ import { useEvents, useLoad } from "../hooks";
 import { around, load as loadPast, type Moment, orphans, summarize } from "../moments";
 import { Namespaces } from "../namespaces";
 import { isUp, nodesSentence } from "../nodes";
-import { oldUnreported } from "../old-texts";
 import { Queues } from "../queues";
 import { href, type Place } from "../route";
 import { isFailing, type Known, useWaiting } from "../waiting";
@@ -138,7 +137,7 @@ export function Now({ place }: { place: Place }) {
 }
 
 /** Reports whether the status contains the conditions of every member. */
-function isFullyReported({ ready, members, notes, unreported = oldUnreported(notes) }: Cluster): boolean {
+function isFullyReported({ ready, members, unreported }: Cluster): boolean {
   return ready && members.every((member) => member.liveness === "alive") && unreported.length === 0;
 }
 
