@@ -52,6 +52,16 @@ def in_executor(order):
         pool.submit(pay, order).result()
 
 
+def in_callback(order, *, is_late=False):
+    added = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        future = pool.submit(added.wait, 0 if is_late else TIMEOUT)
+        if is_late:  # the callback then runs on this thread
+            future.result()
+        future.add_done_callback(lambda _: pay(order))
+        added.set()
+
+
 def in_pool(order):
     with multiprocessing.pool.ThreadPool(1) as pool:
         pool.map(pay, [order])
@@ -65,6 +75,7 @@ WAYS = {
     "executor of a thread": lambda order: on_thread(in_executor, order),
     "loop of a thread": lambda order: on_thread(asyncio.run, asyncio.to_thread(pay, order)),
     "multiprocessing": in_pool,
+    "callback": in_callback,
 }
 
 
@@ -83,6 +94,19 @@ def test_a_replay_repeats_no_step_of_a_thread(db, way):
     @durable.workflow
     def order(run):
         WAYS[way](run.id)
+        return run.ask("Ship?")
+
+    assert advance(db, order, "a").questions
+    assert (finish(db, order, "a"), calls) == ("yes", ["a"])
+
+
+@pytest.mark.parametrize("is_late", [(False, True), (True, False)])
+def test_a_replay_may_call_a_callback_on_another_thread(db, is_late):
+    executions = iter(is_late)
+
+    @durable.workflow
+    def order(run):
+        in_callback(run.id, is_late=next(executions))
         return run.ask("Ship?")
 
     assert advance(db, order, "a").questions

@@ -5,7 +5,8 @@
 
 A thread works for the run that has started it. Several runs may share such a thread, so it works
 for another run while it handles an item that this run has put into a ``queue.Queue``. A call in a
-pool works for the code that has submitted it.
+pool works for the code that has submitted it, and its future's callback for the code that has
+added the callback.
 
 Only decorated steps and transactions use this link. Libraries start threads too, and those must not
 count as branches of a run.
@@ -32,6 +33,7 @@ from ..stopped import Stopped
 from .branching import active_run, context_of_run, has_own_interpreters
 
 _SENDERS = "_hawser_senders"  # the attribute of a queue with the sender of each of its items
+_IS_OF_RUN = "_hawser_is_of_run"  # the attribute of a future whose call a run has submitted
 _POOL_METHODS = (
     "apply_async",
     "map",
@@ -159,6 +161,7 @@ def wrap_threads() -> None:
 def _wrap_threads() -> None:
     _wrap_start(threading.Thread)
     _wrap_submit(concurrent.futures.ThreadPoolExecutor)
+    _wrap_callbacks(concurrent.futures.Future)
     for name in _POOL_METHODS:
         _wrap_pool_method(name)
     # gevent replaces the class with an immutable one, which stays unwrapped.
@@ -208,9 +211,34 @@ def _wrap_submit(pool_class: Any) -> None:
         if not is_in_run and not has_own_interpreters(pool):
             function = _bind(function, origin)
         with setting(_is_submitting, True):
-            return submit(pool, function, *args, **kwargs)
+            future = submit(pool, function, *args, **kwargs)
+        setattr(future, _IS_OF_RUN, True)
+        return future
 
     pool_class.submit = submit_for_origin
+
+
+def _wrap_callbacks(future_class: Any) -> None:
+    """Pass the run to the callbacks of an executor's future, which run after its call has ended."""
+    add = future_class.add_done_callback
+
+    @functools.wraps(add)
+    def add_for_origin(future: Any, fn: Callable[[Any], object]) -> Any:
+        origin = _origin_of_caller() if hasattr(future, _IS_OF_RUN) else None
+        if not origin:
+            return add(future, fn)
+
+        def call_for_origin(done: Any) -> None:
+            try:
+                with setting(_origin, origin):
+                    fn(done)
+            except Stopped:
+                if context_of_run():  # otherwise it would end the executor's thread
+                    raise
+
+        return add(future, call_for_origin)
+
+    future_class.add_done_callback = add_for_origin
 
 
 def _wrap_pool_method(name: str) -> None:
