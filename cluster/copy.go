@@ -30,9 +30,11 @@ func (n *Node) Separate(ctx context.Context) error {
 	return nil
 }
 
-// IsBehindBackups reports whether the cluster's newest backup contains changes that the node lacks. If
-// the node is ready and is the cluster's only node, another copy of its data directory wrote that backup.
-func (n *Node) IsBehindBackups(ctx context.Context) (bool, error) {
+// HasForeignBackup reports whether another copy of the node's data directory wrote the cluster's newest
+// backup. That backup then contains changes that the node lacks, or is older than the directory. created is
+// the directory's creation time, or zero if that is unknown. The node must be ready, and be the cluster's
+// only node.
+func (n *Node) HasForeignBackup(ctx context.Context, created time.Time) (bool, error) {
 	if n.cfg.Backup.To == nil {
 		return false, nil
 	}
@@ -46,7 +48,10 @@ func (n *Node) IsBehindBackups(ctx context.Context) (bool, error) {
 	})
 	select {
 	case err := <-done:
-		return err == nil && newest.Header.Revision > info.Revision, err
+		if err != nil || newest.Name == "" {
+			return false, err
+		}
+		return newest.Header.Revision > info.Revision || newest.Time().Before(created), nil
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}

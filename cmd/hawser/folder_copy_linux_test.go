@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -87,6 +89,28 @@ func TestFolder_CopyBeginsItsOwnBackups(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Claim: a folder of a release without the location file keeps its history. A copy of it begins its own, even
+// if the copy has all changes and starts first.
+func TestFolder_CopyWithoutLocationIsYoungerThanItsBackups(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	original, copied := newBackedUpFolder(t, t.TempDir()), newTestFolder(t, "copy.hawser")
+	id := original.saveAndStop("real 1")
+	var stat unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, original.path, 0, unix.STATX_BTIME, &stat); err != nil || stat.Mask&unix.STATX_BTIME == 0 {
+		t.Skip("the file system of TMPDIR records no creation times")
+	}
+	// A creation time may be one tick of the kernel's clock early.
+	shellIn(t, "", []string{"A=" + original.path, "B=" + copied.path, "TICK=" + filepath.Join(t.TempDir(), "tick")},
+		`rm "$A/location"; touch "$TICK" "$TICK.2"; until [ "$TICK.2" -nt "$TICK" ]; do touch "$TICK.2"; done; cp -a "$A" "$B"`)
+	if got := copied.saveAndStop("experiment"); got == id {
+		t.Errorf("the copy continues the backups of cluster %s", id)
+	}
+	if got := original.saveAndStop("real 2"); got != id {
+		t.Errorf("the original's cluster has changed from %s to %s", id, got)
 	}
 }
 

@@ -76,7 +76,11 @@ func (s *server) separateIfCopied(ctx context.Context, node *cluster.Node) error
 		last = location{} // a damaged file matches no path
 	}
 	next, isElsewhere := last.visit(path, birthTime(filepath.Join(parent, markerFile)))
-	if (isElsewhere && !isFirst) || s.isBehindBackups(ctx, node) {
+	var created time.Time
+	if isFirst && next.Created != 0 { // later starts rely on the location file, which needs no correct clock
+		created = time.Unix(0, next.Created)
+	}
+	if (isElsewhere && !isFirst) || s.hasForeignBackup(ctx, node, created) {
 		if err := node.Separate(ctx); err != nil {
 			return fmt.Errorf("give the moved or copied folder its own cluster id: %w", err)
 		}
@@ -91,16 +95,16 @@ func (s *server) separateIfCopied(ctx context.Context, node *cluster.Node) error
 	return nil
 }
 
-// isBehindBackups detects the copies that the location file cannot show: those of a folder without that
+// hasForeignBackup detects the copies that the location file cannot show: those of a folder without that
 // file, and snapshots of a disk.
-func (s *server) isBehindBackups(ctx context.Context, node *cluster.Node) bool {
+func (s *server) hasForeignBackup(ctx context.Context, node *cluster.Node, created time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, backupCheckTimeout)
 	defer cancel()
-	isBehind, err := node.IsBehindBackups(ctx)
+	isForeign, err := node.HasForeignBackup(ctx, created)
 	if err != nil {
 		s.log.Warn("cannot compare the folder with its newest backup", "error", err)
 	}
-	return isBehind
+	return isForeign
 }
 
 func (l location) write() error {
