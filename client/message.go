@@ -103,7 +103,8 @@ func (o *saveOptions) emissions(namespace string) []*hawserv1.Emission {
 }
 
 // Unstarted lists the agents below prefix that have saved no state but have messages from other agents,
-// in name order. An agent is listed at least once for each sender. The list examines every inbox below prefix.
+// in name order. An agent is listed at least once for each sender. An agent without a version is also listed
+// for messages that no agent has sent. The list examines every inbox below prefix.
 func (c *Client) Unstarted(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Unstarted, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {

@@ -115,6 +115,31 @@ func TestErasure_ByNameOrPrefixNamesRecipients(t *testing.T) {
 	}
 }
 
+// Claim: an erasure names an agent of its selection that has a message, and whose owner has not saved yet. Other
+// erasures succeed meanwhile.
+func TestErasure_NamesAnAgentWithoutAVersion(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, hawsertest.StartCluster(t, 1)}
+	claim, err := o.Client().Agent("chat/anna").Claim(t.Context())
+	cmdtest.NoError(t, err)
+	t.Cleanup(func() { _ = claim.Release(context.WithoutCancel(t.Context())) }) // the purge may have ended the claim
+	o.types(cmdutil.ExitOK, "diagnosis", "message send chat/anna --create --tag user=anna")
+
+	const erase = "agent delete --purge --yes -o json "
+	for _, selection := range []string{"--tag user=anna --dry-run", "--tag user=anna", "--prefix chat"} {
+		got := cmdtest.Decode[untagged](t, o.types(cmdutil.ExitConflict, "", erase+selection).Stdout)
+		if !slices.Equal(got.Recipients, []string{"chat/anna"}) {
+			t.Errorf("the erasure with %s names %q, want chat/anna", selection, got.Recipients)
+		}
+	}
+	for _, selection := range []string{"--tag user=bob", "--tag user=anna --tag closed", "--tag user=anna --prefix mail", "--prefix mail"} {
+		o.types(cmdutil.ExitOK, "", erase+selection)
+	}
+	o.types(cmdutil.ExitOK, "", "agent delete --purge chat/anna")
+	o.types(cmdutil.ExitOK, "", erase+"--tag user=anna")
+}
+
 // Claim: a program that tags each agent with its person from the start is erased with exit code 0, also after
 // a rollback. Questions and the command line tag new agents, and no message changes an existing agent's tags.
 func TestErasure_ReachesAgentsThatMessagesHaveTagged(t *testing.T) {

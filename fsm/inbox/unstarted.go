@@ -56,12 +56,14 @@ type UnstartedQuery struct {
 type Pending struct {
 	Agent hawser.AgentID
 	Tags  []string
-	// Sender is the version that sent the oldest of the messages. Its number is 0 if the sender had no version.
+	// Sender is the version that sent the oldest of the messages. Its number is 0 if the sender had no version,
+	// and its name is empty if no agent has sent the messages.
 	Sender hawser.VersionRef
 }
 
-// Unstarted returns the pending messages from agents to the recipients that have no version, or an empty
-// newest version. It omits answers to recipients without a version. It also returns the cursor of the next page, or "" if no inbox remains.
+// Unstarted returns the pending messages from agents to the recipients with an empty newest version, and all
+// pending messages except answers to the recipients without a version. It also returns the cursor of the next
+// page, or "" if no inbox remains.
 func (c Inboxes) Unstarted(q UnstartedQuery) (found []Pending, cursor string, err error) {
 	ranges, err := q.ranges()
 	if err != nil {
@@ -150,7 +152,11 @@ func (s *unstartedScan) visit(key, value []byte) (bool, error) {
 	if !s.hasVersion && m.labels[labelAnswers] != "" { // a program has asked under a temporary name, and has read the answer
 		return true, nil
 	}
-	if name := m.senderName(); table.ValidPart(name) && !s.senders[name] {
+	name := m.senderName()
+	if !table.ValidPart(name) {
+		name = ""
+	}
+	if (name != "" || !s.hasVersion) && !s.senders[name] { // no other list shows an agent without a version
 		s.senders[name] = true
 		sender := hawser.VersionRef{Agent: hawser.AgentID{Namespace: s.id.Namespace, Name: name}, Number: m.version}
 		s.found = append(s.found, Pending{Agent: s.id, Tags: s.tags, Sender: sender})

@@ -75,6 +75,8 @@ type batch struct {
 	reviews []func(*batch) error
 	// mayCoverSender reports whether an earlier run of the same erasure may have purged a sender. It may be nil.
 	mayCoverSender func(hawser.Unstarted) bool
+	// selects reports whether an agent has the prefix and the tags of an erasure. It may be nil.
+	selects func(hawser.Unstarted) bool
 	// isErasure makes the batch fail if left shows that a conversation may remain.
 	isErasure bool
 	// order divides an undelete into stages. It is nil for other commands.

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/activity"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/codec"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
@@ -73,6 +74,9 @@ func deleteTagged(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cm
 		b.reviews = append(b.reviews, d.review, d.reviewLostTags)
 		b.mayCoverSender = func(u hawser.Unstarted) bool { // a purged agent has no tags
 			return thread.IsBelow(u.Sender, c.String(cmdutil.FlagPrefix)) && d.search.MayBeOfPerson(u.Tags)
+		}
+		b.selects = func(u hawser.Unstarted) bool {
+			return thread.IsBelow(u.Agent.Name, c.String(cmdutil.FlagPrefix)) && len(codec.Without(tags, u.Tags)) == 0
 		}
 		err = executePurge(env, c, conn, call, b)
 	} else {
