@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -151,6 +152,9 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 			return err
 		}
 		if err := twophase.Of(tx).ReviewQueues(&out.Results[i]); err != nil {
+			return err
+		}
+		if err := inbox.DiscardAnswers(tx); err != nil {
 			return err
 		}
 		if err := stream.Refresh(tx); err != nil {
