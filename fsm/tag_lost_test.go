@@ -89,3 +89,14 @@ func TestSendTagging_ToClaimedAgent(t *testing.T) {
 	}
 	fsm.CheckStore(t, q.m)
 }
+
+// The tags that wait for a claimed agent's first save survive a full restore.
+func TestSendTagging_SurvivesARestore(t *testing.T) {
+	q := newQueueTester(t, table.Level11)
+	q.acquire("a", "owner")
+	q.do(&history.SendTagging{SendMessage: *q.sending("a"), Tags: []string{"open", "user=anna"}})
+	q.lose()
+	if v := q.do(q.saving("a")).Version; !slices.Equal(v.Tags, []string{"open", "user=anna"}) {
+		t.Errorf("the first version has the tags %q, want those of the message", v.Tags)
+	}
+}

@@ -49,14 +49,16 @@ func (s *StepCommit) BelongsTo(version uint64) bool {
 	return true
 }
 
-// NeedsSteps reports whether item needs archive format 7, which adds the step commits and the origin of
-// the idempotency keys.
+// NeedsSteps reports whether item needs archive format 7, which adds the step commits, the origin of the
+// idempotency keys, and the first tags of an inbox.
 func NeedsSteps(item Item) bool {
 	switch item := item.(type) {
 	case *TxnLogMarker:
 		return item.Steps
 	case *StepCommit:
 		return true
+	case *Inbox:
+		return item.FirstTags != ""
 	}
 	return false
 }
@@ -67,8 +69,11 @@ func WithoutSteps(item Item) Item {
 	if !NeedsSteps(item) {
 		return item
 	}
-	if _, isMarker := item.(*TxnLogMarker); isMarker {
+	switch item := item.(type) {
+	case *TxnLogMarker:
 		return &TxnLogMarker{Fences: true}
+	case *Inbox:
+		return &Inbox{ID: item.ID, Last: item.Last, Reset: item.Reset}
 	}
 	return nil
 }

@@ -83,6 +83,24 @@ func TestSteps_EarlierFormats(t *testing.T) {
 	}
 }
 
+// Claim: the first tags of an inbox survive a round trip, and enter no archive of an earlier format.
+func TestInbox_FirstTags(t *testing.T) {
+	for _, reset := range []uint64{0, 5} {
+		item := &Inbox{ID: id("a"), Last: 1, Reset: reset, FirstTags: "open\nuser=anna"}
+		if got, err := ParseItem(AppendItem(nil, item)); err != nil || *got.(*Inbox) != *item {
+			t.Errorf("%+v became %+v, %v", item, got, err)
+		}
+		if _, err := writeWork([]Item{&TxnLogMarker{Fences: true}, item}); !errors.Is(err, hawser.ErrCorrupt) {
+			t.Errorf("%+v in format 6: got %v, want corrupt", item, err)
+		}
+		for _, convert := range []func(Item) Item{WithoutTxnLog, WithoutFences, WithoutSteps} {
+			if got := convert(item).(*Inbox); got.FirstTags != "" || got.Last != 1 {
+				t.Errorf("an earlier format has %+v", got)
+			}
+		}
+	}
+}
+
 func TestStepCommit_BelongsTo(t *testing.T) {
 	commit := *txnLogItems()[6].(*Transaction) // gives the agent "a" its version 2
 	for name, tt := range map[string]struct {

@@ -19,6 +19,9 @@ type Inbox struct {
 	// Reset is the revision of the last rollback to a cut, after which a question may be
 	// missing. It is 0 below format 5.
 	Reset uint64
+	// FirstTags holds the sorted tags that a message has left for the agent's first version, separated
+	// by newlines. It is empty below format 7.
+	FirstTags string
 }
 
 // Message is a message in an agent's inbox. An agent's messages appear in order.

@@ -12,9 +12,13 @@ func (i *Inbox) fields(f *fields) {
 	f.names(&i.ID.Namespace)
 	f.optionalNames(&i.ID.Name)
 	f.counters(&i.Last)
-	if f.More(i.Reset != 0) {
+	if f.More(i.Reset != 0 || i.FirstTags != "") {
 		f.counters(&i.Reset)
-		f.check(i.Reset != 0, outOfRange)
+		if f.More(i.FirstTags != "") {
+			f.String(&i.FirstTags)
+			f.check(i.FirstTags != "", outOfRange)
+		}
+		f.check(i.Reset != 0 || i.FirstTags != "", outOfRange)
 	}
 }
 

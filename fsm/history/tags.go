@@ -32,7 +32,7 @@ func (s *Save) hasValidTags() bool {
 // addFirstTags gives rec, the first version of agent a, the tags that a message has left for it, unless rec
 // has its own. It reports whether it has changed rec.
 func (c Histories) addFirstTags(a *table.Agent, rec *table.VersionRecord) (bool, error) {
-	if c.State.Level < table.Level11 || !a.IsTombstone() { // an agent that was never claimed has no such tags
+	if c.State.Level < table.Level11 {
 		return false, nil
 	}
 	tags, err := c.Inboxes.TakeFirstTags(a.ID)

@@ -6,6 +6,7 @@ package inbox
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -96,7 +97,12 @@ func (x *exporter) close() error {
 	if x.box == nil {
 		return nil
 	}
-	return x.yield(&snapshot.Inbox{ID: x.id, Last: x.box.last, Reset: x.box.reset})
+	return x.yield(x.box.item(x.id))
+}
+
+// item returns the archive item of an agent's inbox.
+func (r *inboxRecord) item(id hawser.AgentID) *snapshot.Inbox {
+	return &snapshot.Inbox{ID: id, Last: r.last, Reset: r.reset, FirstTags: strings.Join(r.firstTags, "\n")}
 }
 
 func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
@@ -149,7 +155,7 @@ func (c Inboxes) ExportChanged(key []byte, put increment.Put) error {
 	case value == nil:
 		return put(increment.InboxKey(id), users)
 	}
-	return put(increment.InboxKey(id), users, &snapshot.Inbox{ID: id, Last: box.last, Reset: box.reset})
+	return put(increment.InboxKey(id), users, box.item(id))
 }
 
 func (c Inboxes) exportChangedMessage(ref hawser.VersionRef, value []byte, put increment.Put) error {
@@ -191,6 +197,13 @@ func (c Inboxes) ImportInbox(item *snapshot.Inbox) (refusal, err error) {
 	}
 	if item.Last < box.last {
 		return fmt.Errorf("the inbox of %q ends with message %d and has message %d", item.ID, item.Last, box.last), nil
+	}
+	if item.FirstTags != "" {
+		tags := table.Tags{List: strings.SplitN(item.FirstTags, "\n", hawser.MaxTags+1)}
+		if !tags.IsValid() {
+			return fmt.Errorf("the inbox of %q has invalid tags", item.ID), nil
+		}
+		box.firstTags = tags.List
 	}
 	if box.last, box.reset = item.Last, item.Reset; box.count == 0 {
 		box.first = box.last + 1

@@ -85,7 +85,7 @@ func keepFloor(h Header, keep func(Record) error, removed Record) error {
 		if err != nil {
 			return err
 		}
-		box.ID.Name = ""
+		box.ID.Name, box.FirstTags = "", ""
 		return keep(Record{Key: InboxFloorKey(box.ID.Namespace), Value: appendItems(nil, box)})
 	}
 	return nil
