@@ -180,7 +180,7 @@ func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 		}
 		f.recheckAt(f.now.Add(Poll))
 		if owner == nil || slices.ContainsFunc(f.Open, func(s Signal) bool { return s.Kind == Message && s.Number == m.Number }) {
-			f.add(Message, m.Number, strings.TrimSuffix(asker+" asks: "+FirstLine(m.Payload), ": "))
+			f.add(Message, m.Number, strings.TrimSuffix(asker+" asks: "+Excerpt(m.Payload), ": "))
 		}
 	}
 	return err

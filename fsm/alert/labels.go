@@ -63,7 +63,7 @@ func CrashText(head *table.VersionRecord) string {
 	if err != nil {
 		return ""
 	}
-	if reason := FirstLine([]byte(head.Labels[labelDeclined])); reason != "" {
+	if reason := Excerpt([]byte(head.Labels[labelDeclined])); reason != "" {
 		return Clip("its run is not resumed: " + reason)
 	}
 	return fmt.Sprintf("its process died %d times at the same step, so it is no longer resumed", crashes)
@@ -124,26 +124,26 @@ func (l Labels) WorkersLock() string {
 	return Workers + string(name[:min(len(name), lockLength)])
 }
 
-// FirstLine returns the first line of payload, truncated, or "" if payload is not UTF-8.
-func FirstLine(payload []byte) string {
+// Excerpt returns the start of the first line of payload, or "" if payload is not UTF-8. It ends with
+// "..." if the payload has more text.
+func Excerpt(payload []byte) string {
 	if !utf8.Valid(payload) {
 		return ""
 	}
-	line, _, _ := strings.Cut(Clip(string(payload[:min(len(payload), lineLength)])), "\n")
-	return line
-}
-
-// Excerpt is like [FirstLine], but ends with "..." if the payload has more text.
-func Excerpt(payload []byte) string {
-	line := FirstLine(payload)
-	if utf8.Valid(payload) && len(bytes.TrimSpace(payload[len(line):])) > 0 {
+	line, _, _ := strings.Cut(strings.ToValidUTF8(string(payload[:min(len(payload), lineLength)]), ""), "\n")
+	if len(bytes.TrimSpace(payload[len(line):])) > 0 {
 		return line + "..."
 	}
 	return line
 }
 
-// Clip truncates text to [MaxText] bytes, and drops a partial last character.
-func Clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxText)], "") }
+// Clip returns text as valid UTF-8 of at most [MaxText] bytes. A truncated text ends with "...".
+func Clip(text string) string {
+	if len(text) > MaxText {
+		text = text[:MaxText-len("...")] + "..."
+	}
+	return strings.ToValidUTF8(text, "")
+}
 
 // Subject returns the agent that a supervisor's record describes. For any other agent it returns
 // id.

@@ -222,7 +222,7 @@ func TestFinder_Messages(t *testing.T) {
 	}
 	ask("ann", "Buy?\nIt is cheap.")
 	ask("robot", "Sum?")
-	l.after(time.Second, 1, "ann agent-waits: asker asks: Buy?")
+	l.after(time.Second, 1, "ann agent-waits: asker asks: Buy?...")
 	ask("ann", "Sell?")
 	l.elect() // the new leader has not seen the change, so only its scan over all agents can find it
 	l.after(time.Second, 2, "ann agent-waits: asker asks: Sell?")
@@ -232,6 +232,13 @@ func TestFinder_Messages(t *testing.T) {
 	s.Consume = []uint64{1, 2}
 	l.apply(s)
 	l.after(alert.Poll, 1)
+}
+
+func TestFinder_MarksATruncatedQuestion(t *testing.T) {
+	l := newTestLeader(t)
+	l.after(time.Second, 0)
+	l.save("ann", "hawser.asks="+strings.Repeat("é", 250))
+	l.after(time.Second, 1, "ann agent-waits: "+strings.Repeat("é", 198)+"...")
 }
 
 // Claim: after an agent is purged and the Finder has run once, no event or record contains the text
