@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -21,6 +22,10 @@ import (
 
 // truncationMark ends a step's error that was truncated.
 const truncationMark = "…"
+
+// terminalCodes matches the escape sequences with which programs colour their output. Such a sequence
+// ends with a letter, so a secret directly after it would look like the end of a word.
+var terminalCodes = regexp.MustCompile(`\x1b\[[0-?]*[@-~]`)
 
 // ReportStepError implements hawserv1.HealthServer.
 func (s *Service) ReportStepError(ctx context.Context, r *hawserv1.ReportStepErrorRequest) (*hawserv1.ReportStepErrorResponse, error) {
@@ -49,8 +54,9 @@ func (s *Service) ReportStepError(ctx context.Context, r *hawserv1.ReportStepErr
 // without secrets, and without characters that control a terminal or reorder text.
 func stepErrorText(reported string) string {
 	isTruncated := len(reported) > wire.MaxStepError
+	text := strings.ToValidUTF8(reported[:min(len(reported), wire.MaxStepError)], "")
 	// Redact before the final truncation, because a part of a secret may not be recognizable.
-	text := config.RedactError(strings.ToValidUTF8(reported[:min(len(reported), wire.MaxStepError)], ""))
+	text = config.RedactError(terminalCodes.ReplaceAllString(text, ""))
 	text = strings.Join(strings.FieldsFunc(text, isBlankOrControl), " ")
 	if isTruncated || len(text) > hawser.MaxProblem {
 		return strings.ToValidUTF8(text[:min(len(text), hawser.MaxProblem-len(truncationMark))], "") + truncationMark

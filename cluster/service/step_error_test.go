@@ -12,7 +12,8 @@ func TestStepErrorText(t *testing.T) {
 	for name, c := range map[string]struct{ reported, want string }{
 		"plain":           {"the account is frozen", "the account is frozen"},
 		"empty":           {" \n", "an error without a text"},
-		"controls":        {"a\r\n\tb\x1b[2J\u009bc\u202ed\u2028e", "a b [2J c d e"},
+		"controls":        {"a\r\n\tb\x1b[2J\u009bc\u202ed\u2028e", "a b c d e"},
+		"coloured secret": {"\x1b[31mrefused:\x1b[0m \x1b[1msk-" + strings.Repeat("A", 40) + "\x1b[0m", "refused: [hidden]"},
 		"secret":          {"login with password=hunter22 refused", "login with password=[hidden] refused"},
 		"at the limit":    {strings.Repeat("x", 256), strings.Repeat("x", 256)},
 		"long":            {strings.Repeat("凍", 100), strings.Repeat("凍", 84) + "…"},
