@@ -79,7 +79,8 @@ type Diff struct {
 	Changes []Change
 	Ranges  []Range
 	// Edits holds up to 50 changed passages of each long string, by the Path of its [ChangeReplaced].
-	// The last passage covers all further changes.
+	// The last passage covers all further changes. If Ranges describes two texts in UTF-8, their passages
+	// have the path "".
 	Edits map[string][]Edit
 	// NotJSON explains why states that begin like JSON were compared as bytes, such as "version 2:
 	// line 4: invalid character 'N' looking for beginning of value". It is empty in all other
@@ -148,7 +149,7 @@ func CompareContext(ctx context.Context, older, newer Checkpoint, opts ...ReadOp
 	}
 	d := Diff{
 		From: older.Version, To: newer.Version, JSON: r.JSON, Truncated: r.Truncated,
-		Changes: convert(r.Changes, changeFrom), Ranges: convert(r.Ranges, rangeFrom), Edits: editsFrom(r.Changes),
+		Changes: convert(r.Changes, changeFrom), Ranges: convert(r.Ranges, rangeFrom), Edits: editsFrom(r),
 	}
 	if !r.JSON {
 		d.NotJSON = cmp.Or(whyNotJSON(older.Version.Number, from), whyNotJSON(newer.Version.Number, to))
@@ -177,19 +178,24 @@ func changeFrom(c diff.Change) Change {
 	return Change{Kind: ChangeKind(c.Kind), Path: c.Path, Old: c.Old, New: c.New, OldPath: c.OldPath, Shortened: c.Shortened}
 }
 
-func editsFrom(changes []diff.Change) map[string][]Edit {
+func editsFrom(r diff.Result) map[string][]Edit {
+	if len(r.Edits) > 0 {
+		return map[string][]Edit{"": convert(r.Edits, editFrom)}
+	}
 	var edits map[string][]Edit
-	for _, c := range changes {
+	for _, c := range r.Changes {
 		if len(c.Edits) == 0 {
 			continue
 		}
 		if edits == nil {
 			edits = map[string][]Edit{}
 		}
-		edits[c.Path] = convert(c.Edits, func(e diff.Edit) Edit { return Edit(e) })
+		edits[c.Path] = convert(c.Edits, editFrom)
 	}
 	return edits
 }
+
+func editFrom(e diff.Edit) Edit { return Edit(e) }
 
 func rangeFrom(r diff.Range) Range {
 	return Range{OldStart: r.Old.Start, OldEnd: r.Old.End, NewStart: r.New.Start, NewEnd: r.New.End}

@@ -60,6 +60,8 @@ type Result struct {
 	JSON    bool
 	Changes []Change
 	Ranges  []Range
+	// Edits accompanies Ranges if both states are text, and holds their changed passages.
+	Edits []Edit
 	// Truncated is true if the differences are incomplete or less precise than possible.
 	Truncated bool
 }
@@ -100,11 +102,15 @@ func (l Limits) withDefaults() Limits {
 func Compare(ctx context.Context, from, to []byte, limits Limits) (Result, error) {
 	limits = limits.withDefaults()
 	r, ok := compareJSON(newMeter(ctx, len(from)+len(to)), from, to, limits)
+	if !ok && ctx.Err() == nil {
+		r = compareBytes(from, to, limits)
+		if len(r.Ranges) > 0 && isText(from) && isText(to) {
+			f := formatter{meter: newMeter(ctx, len(from)+len(to)), edits: maxEdits}
+			r.Edits = f.editsOf(from, to)
+		}
+	}
 	if err := ctx.Err(); err != nil {
 		return Result{}, err
-	}
-	if !ok {
-		return compareBytes(from, to, limits), nil
 	}
 	return r, nil
 }

@@ -105,6 +105,36 @@ func printed(changes []diff.Change) []string {
 	return lines
 }
 
+// Keys that are not valid Unicode share a path, but are not equal.
+func TestCompare_InvalidKeysDiffer(t *testing.T) {
+	for from, to := range map[string]string{"{\"\xff\":1}": "{\"\xfe\":1}", `[{"\ud800":1}]`: `[{"\ud801":1}]`, `{"\ufffd":1}`: `{"\ud801":1}`} {
+		if r := checkApplies(t, []byte(from), []byte(to)); len(r.Ranges) == 0 {
+			t.Errorf("%q and %q: %+v", from, to, r)
+		}
+	}
+}
+
+// States that are text but not JSON have their changed passages beside the byte ranges.
+func TestCompare_Text(t *testing.T) {
+	far := strings.Repeat("=", 10_000)
+	near := far[:30]
+	for name, tc := range map[string]struct {
+		from, to string
+		want     []diff.Edit
+	}{
+		"equal":      {"pay", "pay", nil},
+		"middle":     {far + "100" + far, far + "900" + far, []diff.Edit{{Before: "..." + near, Old: "100", New: "900", After: near + "..."}}},
+		"JSON Lines": {"[1]\n[2]\n", "[1]\n[3]\n", []diff.Edit{{Before: `"[1]\n[`, Old: "2", New: "3", After: `]\n"`}}},
+		"first text": {"", "\x1b[2J", []diff.Edit{{Before: `"`, New: `\u001b[2J`, After: `"`}}},
+		"not UTF-8":  {"a\xff", "b", nil},
+		"NUL":        {"a", "b\x00", nil},
+	} {
+		if got := checkApplies(t, []byte(tc.from), []byte(tc.to)).Edits; !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
 // States are compared as bytes if either is not JSON or has a duplicate key.
 func TestCompare_Bytes(t *testing.T) {
 	type r = diff.Range

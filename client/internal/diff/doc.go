@@ -2,11 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package diff compares two states. For JSON it lists the paths that were added, removed or
-// changed, and for other data the byte ranges that differ.
+// changed, and for other data the byte ranges that differ. For text it adds the changed passages.
 //
 // Numbers are compared by their digits, so that 1 and 1.0 differ and no precision is lost. Strings
 // are compared after unescaping, and objects regardless of key order and whitespace. Parsers
-// disagree about duplicate keys, so a change at a duplicate key makes the comparison use bytes.
+// disagree about duplicate keys, so a change at a duplicate key makes the comparison use bytes. So
+// does a change between two keys that are not valid Unicode, if both have the same path.
 //
 // The items of two arrays are aligned in three steps. Equal items are matched first. Between the
 // matches, similar items are paired, and so are runs of the same length. A pair is finally compared

@@ -21,8 +21,10 @@ func (o object) value(i int) []byte { return o.tokens[2*i+1].in(o.text) }
 // member returns the JSON of a key and its value.
 func (o object) member(i int) []byte { return o.text[o.tokens[2*i].start:o.tokens[2*i+1].end] }
 
+func (o object) exactKey(i int) []byte { return unquote(o.tokens[2*i].in(o.text)) }
+
 func (o object) key(i int) []byte {
-	key := unquote(o.tokens[2*i].in(o.text))
+	key := o.exactKey(i)
 	if !utf8.Valid(key) { // a path must be valid
 		return bytes.ToValidUTF8(key, []byte(string(utf8.RuneError)))
 	}
@@ -70,6 +72,7 @@ func (w *walk) compareObjects(from, to []byte) {
 		var other []byte
 		if j, ok := newKeys[string(was.key(i))]; ok {
 			other = is.value(j)
+			w.ambiguous = w.ambiguous || !bytes.Equal(was.exactKey(i), is.exactKey(j))
 		}
 		visit(was.key(i), was.value(i), other)
 	}

@@ -3,7 +3,10 @@
 
 package diff
 
-import "bytes"
+import (
+	"bytes"
+	"unicode/utf8"
+)
 
 // maxGap is the maximum number of equal bytes between two differences that are reported as one
 // range.
@@ -44,6 +47,9 @@ func differing(a, b []byte) int {
 	}
 	return last + 1
 }
+
+// isText reports whether a state is UTF-8 without NUL bytes.
+func isText(state []byte) bool { return utf8.Valid(state) && bytes.IndexByte(state, 0) < 0 }
 
 func spanAt(begin, n int) Span { return Span{Start: int64(begin), End: int64(begin + n)} }
 

@@ -44,7 +44,7 @@ type walk struct {
 	oldPath, newPath []string
 	// pathBytes is the unused budget for paths. It is negative once a path has exceeded it.
 	pathBytes int
-	// ambiguous is true if an object has a duplicate key.
+	// ambiguous is true if an object has a duplicate key, or if two different keys have the same path.
 	ambiguous bool
 }
 

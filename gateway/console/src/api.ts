@@ -330,5 +330,7 @@ export interface Difference {
   kind: "json" | "bytes";
   changes: Change[];
   ranges: { old_start: number; old_end: number; new_start: number; new_end: number }[];
+  /** The changed passages of states that are text but not JSON. */
+  edits?: Edit[];
   truncated: boolean;
 }

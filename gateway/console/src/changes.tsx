@@ -78,6 +78,14 @@ function List({ reading, difference }: { reading: Reading; difference: Differenc
           </div>
         );
       })}
+      {difference.edits && (
+        <div>
+          <dt>Changed passages</dt>
+          <dd>
+            <Edits edits={difference.edits} />
+          </dd>
+        </div>
+      )}
       {difference.ranges.map((one) => (
         <div key={one.new_start}>
           <dt>

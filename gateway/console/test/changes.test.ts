@@ -28,6 +28,16 @@ function messages(first: number, end: number, padding = 0) {
   }));
 }
 
+test("a state that is plain text shows its changed words", async () => {
+  for (const amount of [100, 900]) {
+    assert.ok((await fetch(`${hawser.url}/v1/state/letter`, { method: "PUT", body: `We refund ${amount} EUR.` })).ok);
+  }
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/letter?show=changes");
+  assert.equal(await page.locator(".changes del").textContent(), "100");
+  assert.equal(await page.locator(".changes ins").textContent(), "900");
+  assert.deepEqual(faults, []);
+});
+
 // Claim: an edit near the end of a long text is shown with its context, and the text can be read whole.
 // The state has escapes, as Python writes them.
 test("a long Japanese message is edited near its end", async () => {

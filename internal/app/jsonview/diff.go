@@ -14,6 +14,7 @@ type Difference struct {
 	Ranges    []ByteChange `json:"ranges"`
 	Truncated bool         `json:"truncated" doc:"whether there may be more differences than are listed"`
 	NotJSON   string       `json:"not_json,omitempty" doc:"why states that look like JSON were compared as bytes"`
+	Edits     []Edit       `json:"edits,omitempty" doc:"the changed passages, if the states were compared as bytes and both are text in UTF-8"`
 }
 
 // PathChange is a difference between two JSON states.
@@ -46,21 +47,23 @@ type ByteChange struct {
 
 // OfDifference returns the JSON form of a comparison of two versions.
 func OfDifference(d client.Diff) Difference {
-	kind := "bytes"
+	kind, edits := "bytes", All(d.Edits[""], ofEdit)
 	if d.JSON {
-		kind = "json"
+		kind, edits = "json", nil
 	}
 	return Difference{
-		From: OfVersion(d.From), To: OfVersion(d.To), Kind: kind, Truncated: d.Truncated, NotJSON: d.NotJSON,
+		From: OfVersion(d.From), To: OfVersion(d.To), Kind: kind, Truncated: d.Truncated, NotJSON: d.NotJSON, Edits: edits,
 		Changes: All(d.Changes, func(c client.Change) PathChange { return ofChange(c, d.Edits) }),
 		Ranges:  All(d.Ranges, func(r client.Range) ByteChange { return ByteChange(r) }),
 	}
 }
 
+func ofEdit(e client.Edit) Edit { return Edit(e) }
+
 func ofChange(c client.Change, edits map[string][]client.Edit) PathChange {
 	change := PathChange{Change: c.Kind.String(), Path: c.Path, Old: c.Old, New: c.New, OldPath: c.OldPath, Shortened: c.Shortened}
 	if c.Kind == client.ChangeReplaced {
-		change.Edits = All(edits[c.Path], func(e client.Edit) Edit { return Edit(e) })
+		change.Edits = All(edits[c.Path], ofEdit)
 	}
 	return change
 }

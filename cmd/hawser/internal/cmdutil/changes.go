@@ -36,9 +36,15 @@ func ChangeRows(changes []jsonview.PathChange) (rows [][]string) {
 			rows = append(rows, []string{c.Change, c.Path, c.Old, c.New})
 			continue
 		}
-		for _, e := range c.Edits {
-			rows = append(rows, []string{c.Change, c.Path, e.Before + e.Old + e.After, e.Before + e.New + e.After})
-		}
+		rows = append(rows, EditRows(c.Edits, c.Change, c.Path)...)
+	}
+	return rows
+}
+
+// EditRows returns one row for each changed passage: the leading cells, and then OLD and NEW.
+func EditRows(edits []jsonview.Edit, leading ...string) (rows [][]string) {
+	for _, e := range edits {
+		rows = append(rows, slices.Concat(leading, []string{e.Before + e.Old + e.After, e.Before + e.New + e.After}))
 	}
 	return rows
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // DiffCommand returns the "hawser state diff" command.
@@ -22,8 +23,8 @@ func DiffCommand(env *cmdutil.Env) *cli.Command {
 		Name: "diff", Usage: "show the differences between two versions", ArgsUsage: "AGENT FROM TO",
 		Description: `For JSON states, lists the paths (RFC 6901) that were added, removed or changed. The
 items of lists are aligned, and a long text has one row for each changed passage. For other
-states, lists the byte ranges that differ. With --exit-code the exit code is 1 if the
-versions differ. AGENT@FROM AGENT@TO selects the same versions.
+states, lists the byte ranges that differ, and the changed passages of text. With --exit-code
+the exit code is 1 if the versions differ. AGENT@FROM AGENT@TO selects the same versions.
 
 Examples:
    hawser state diff researcher-7 1 2
@@ -118,6 +119,9 @@ func printStateDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
 	if err := t.Write(env.Stdout); err != nil {
 		return err
 	}
+	if err := printPassages(env, view.Edits); err != nil {
+		return err
+	}
 	if cmdutil.IsShortened(view.Changes) {
 		cmdutil.NoteShortened(env)
 	}
@@ -126,4 +130,20 @@ func printStateDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
 	}
 	cmdutil.Notef(env.Stderr, "%d bytes and %d bytes\n", d.From.Size, d.To.Size)
 	return nil
+}
+
+// printPassages prints the changed passages of two states that are text, if there are any.
+func printPassages(env *cmdutil.Env, edits []jsonview.Edit) error {
+	if len(edits) == 0 {
+		return nil
+	}
+	t := cmdutil.NewTable("OLD TEXT", "NEW TEXT")
+	for _, row := range cmdutil.EditRows(edits) {
+		t.Add(row...)
+	}
+	if err := env.Printf("\n"); err != nil {
+		return err
+	}
+	defer cmdutil.Notef(env.Stderr, "hawser: only the changed passages are shown; \"state get\" prints a whole version\n")
+	return t.Write(env.Stdout)
 }

@@ -191,6 +191,7 @@ func (p ParticipantDiff) cells() (rows [][]string) {
 	for _, r := range p.Diff.Ranges {
 		rows = append(rows, []string{statusChanged, "(bytes)", fmt.Sprintf("%d-%d", r.OldStart, r.OldEnd), fmt.Sprintf("%d-%d", r.NewStart, r.NewEnd)})
 	}
+	rows = append(rows, cmdutil.EditRows(p.Diff.Edits, statusChanged, "(text)")...)
 	if p.Diff.Truncated {
 		rows = append(rows, []string{"more", "", "", "(some differences are omitted or merged)"})
 	}
