@@ -154,7 +154,7 @@ func TestSignals_TokenThatEnds(t *testing.T) {
 	})
 }
 
-// Claim: an agent whose owner waits for an unavailable service raises one signal with the reason.
+// Claim: an agent whose owner waits for an unavailable service raises one signal.
 // The signal stays open across an election, without a second event. It ends when the agent
 // completes its next step.
 func TestSignals_ServiceWait(t *testing.T) {

@@ -4,7 +4,6 @@
 package alert
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,7 +16,7 @@ import (
 // Waits is the part of [health.Manager] that reports waits for services.
 type Waits interface {
 	LongWaits() map[hawser.AgentID]bool
-	ServiceWait(agent hawser.AgentID) (state health.WaitState, reason string)
+	ServiceWait(agent hawser.AgentID) health.WaitState
 }
 
 // changedWaits returns at most [perTick] agents whose owners have begun or ended a long wait for an
@@ -51,11 +50,12 @@ func (s *term) addServiceWait(id hawser.AgentID, found *alert.Found, now time.Ti
 	}
 	key := alert.Key{Agent: id, Kind: alert.ServiceWait, Number: found.Owner.Number}
 	isOpen := slices.ContainsFunc(found.Open, func(open alert.Signal) bool { return open.Key == key })
-	state, reason := s.finder.Waits.ServiceWait(id)
+	state := s.finder.Waits.ServiceWait(id)
 	if state != health.WaitLong && (!isOpen || state != health.WaitUndecided) {
 		return
 	}
-	text := fmt.Sprintf("the agent has waited %.0f s for a service: %s", health.LongWait.Seconds(), cmp.Or(reason, "the owner's log has the error"))
+	// The text does not quote the error, which may contain personal data, because signals reach the webhook.
+	text := fmt.Sprintf(`the agent has waited %.0f s for a service; "hawser agent health" shows the error`, health.LongWait.Seconds())
 	found.Due = append(found.Due, alert.Signal{Key: key, Text: text})
 	again := now.Add(alert.Poll)
 	if state == health.WaitUndecided { // the leader does not know yet whether the owner is waiting, and no notification follows when it finds out, so check again soon

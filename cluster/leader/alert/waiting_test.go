@@ -28,7 +28,7 @@ func (w waits) LongWaits() map[hawser.AgentID]bool {
 	return long
 }
 
-func (w waits) ServiceWait(id hawser.AgentID) (health.WaitState, string) { return w[id], "no credit" }
+func (w waits) ServiceWait(id hawser.AgentID) health.WaitState { return w[id] }
 
 // own claims an agent, and returns a function that ends the claim.
 func (l *testLeader) own(name string) (end func()) {
@@ -43,7 +43,7 @@ func (l *testLeader) begin(name, id string, policy hawser.EffectPolicy) {
 
 const (
 	unknownPayment = ` effect-unknown: effect "pay" has an unknown outcome, and must be resolved`
-	noCredit       = " service-unavailable: the agent has waited 30 s for a service: no credit"
+	noCredit       = ` service-unavailable: the agent has waited 30 s for a service; "hawser agent health" shows the error`
 )
 
 // Claim: if a claim ends while an effect is unfinished, a signal stays open until the effect is

@@ -12,7 +12,7 @@ import (
 )
 
 // redact removes the secrets from the texts of reports. Those texts quote the applications' errors, and end
-// up in logs, events and the webhook.
+// up in logs and events.
 func (m *Manager) redact(reports []Report) {
 	for i, before := range m.recorded(reports) {
 		r := &reports[i]

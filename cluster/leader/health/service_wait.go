@@ -46,9 +46,8 @@ type serviceWait struct {
 	since time.Time
 	// last is the time of the newest health report that showed the wait for a service. Without such
 	// a report, it is the time of the owner's first report or of its latest progress.
-	last   time.Time
-	reason string
-	steps  uint64
+	last  time.Time
+	steps uint64
 	// isShown is set if the newest health report showed a wait for a service. isLong is set if that
 	// wait had already lasted for [LongWait] at the time of the report.
 	isShown, isLong bool
@@ -70,7 +69,7 @@ func (w *serviceWait) update(r *hawser.HealthReport, now time.Time) {
 	}
 	w.isLong = w.state(now) == WaitLong
 	if w.isShown = isWaiting; isWaiting {
-		if w.last, w.reason = now, r.WaitsFor; w.since.IsZero() {
+		if w.last = now; w.since.IsZero() {
 			w.since = now
 		}
 	}
@@ -97,15 +96,15 @@ func (t *table) ownerWait(agent hawser.AgentID) serviceWait {
 	return serviceWait{}
 }
 
-// ServiceWait returns the state of the owner's wait for a service, and the newest reason for the wait.
-func (m *Manager) ServiceWait(agent hawser.AgentID) (state WaitState, reason string) {
+// ServiceWait returns the state of the owner's wait for a service.
+func (m *Manager) ServiceWait(agent hawser.AgentID) WaitState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.table == nil {
-		return WaitUndecided, ""
+		return WaitUndecided
 	}
 	w := m.table.ownerWait(agent)
-	return w.state(time.Now()), w.reason
+	return w.state(time.Now())
 }
 
 // LongWaits returns the agents in the state [WaitLong]. It reads only the owners that wait for a service.

@@ -119,7 +119,7 @@ func (t *table) record(r *Report, token uint64, now time.Time) {
 	}
 	e.update(r, now)
 	if t.used > memoryBudget && t.keep == minKept {
-		e.report.Metrics, e.report.LastOdd, e.report.WaitsFor, e.wait.reason = nil, "", "", ""
+		e.report.Metrics, e.report.LastOdd, e.report.WaitsFor = nil, "", ""
 		e.report.Warnings = nil
 	}
 	e.evaluator.Keep(t.keep)
@@ -163,7 +163,7 @@ func (t *table) add(r *Report, token uint64) *entry {
 
 // resize recomputes the memory size of entry e, and updates the table's total.
 func (t *table) resize(e *entry) {
-	size := entrySize + e.evaluator.Size() + variableSize(&e.report) + len(e.wait.reason)
+	size := entrySize + e.evaluator.Size() + variableSize(&e.report)
 	t.used += size - e.size
 	e.size = size
 }
