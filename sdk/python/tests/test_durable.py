@@ -223,6 +223,18 @@ def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
     assert made == [1]
 
 
+def test_the_question_of_a_failed_run_marks_a_shortened_error(hawser: testing.Server) -> None:
+    @durable.workflow
+    def wordy(run: durable.Run) -> None:
+        raise ValueError("x" * 600)
+
+    with working(hawser, wordy):
+        wordy.start("wordy", hawser=hawser)
+        until(lambda: status(hawser, "wordy") == "waiting")
+        (question,) = questions(hawser, "wordy")
+    assert question.endswith("x…. Try it again?")
+
+
 def test_steps_run_beside_each_other(hawser: testing.Server) -> None:
     """Two steps wait for each other, and a question arises while they run.
 

@@ -472,7 +472,9 @@ def test_reports_how_it_does(hawser: testing.Server, agent: Agent) -> None:
 def test_a_long_error_fits_into_the_report_of_health(hawser: testing.Server, agent: Agent) -> None:
     runner = Runner(hawser, agent.name, lambda _: None, {}, 3, False, None, is_transient, "", {})
     block(runner._back_off(ConnectionError("\N{ROWBOAT}" * 100)))
-    assert 0 < len(runner._report()["waits_for"].encode()) <= 256
+    text = runner._report()["waits_for"]
+    assert len(text.encode()) <= 256
+    assert text.endswith("\N{ROWBOAT}…")
 
 
 @pytest.mark.parametrize("is_lost_first", [False, True])

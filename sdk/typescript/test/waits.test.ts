@@ -78,6 +78,17 @@ test("a long pause is reported, and ends with the claim or with a stop", async (
   await assert.rejects(run, /stopped/);
 });
 
+test("the report of a long error has a mark", async () => {
+  const stop = new AbortController();
+  const step = () => {
+    throw new Error("x".repeat(200));
+  };
+  const run = hawser.run("wordy", step, { start: "", signal: stop.signal, isTransient: () => true, log: () => {} });
+  await until(async () => (await waitsFor("wordy")).endsWith("x…"));
+  stop.abort(new Error("stopped"));
+  await assert.rejects(run, /stopped/);
+});
+
 class Receipt {
   constructor(readonly at: Date) {}
   year(): number {

@@ -908,7 +908,7 @@ export class Runner<S> {
     const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
     const requested = retryAfterMs(error);
     this.#log(`will retry ${requested > maxBackoff ? `in ${Math.round(requested / 1000)} s` : "shortly"}: ${reason}`);
-    this.#lastFailure = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, maxReason);
+    this.#lastFailure = shorten(isAbsent(error) ? `no agent ${error.agent}` : reason);
     await this.#sleep(Math.max(this.#nextPause(), requested), own);
     if (own) own.admit = (cancel) => admitRetry(own, cancel);
   }
@@ -932,7 +932,7 @@ export class Runner<S> {
   async #awaitResolution(own: Owned, effect: UnknownEffect): Promise<void> {
     const awaited = `the resolution of effect ${JSON.stringify(effect.id)}`;
     this.warn(`waiting for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
-    this.#lastFailure = awaited.slice(0, maxReason);
+    this.#lastFailure = shorten(awaited);
     for (let pause = this.#nextPause(); ; pause = pollEvery) {
       await this.#sleep(pause, own);
       const next = await poll(own, effect);
@@ -957,4 +957,9 @@ export class Runner<S> {
 async function isConfirmed({ db, hold, name }: Owned): Promise<boolean> {
   const { holders } = (await db.call("GET", `claims/${name}`)).json() as { holders: { fence: string; ending: boolean }[] };
   return holders.some(({ fence, ending }) => fence === hold.fence && !ending);
+}
+
+/** Returns a text for a health report. A shortened text ends with "…". */
+function shorten(text: string): string {
+  return text.length <= maxReason ? text : `${text.slice(0, maxReason - 1).toWellFormed()}…`;
 }

@@ -28,7 +28,7 @@ from .._base.errors import (
 from .._base.errors import Done as Done
 from .._base.jitter import with_jitter
 from .._base.monotonic import now
-from .._base.scrub import scrub
+from .._base.scrub import scrub, shorten
 from .._base.tags import recipient_tags
 from .._base.transient import is_transient as is_transient
 from .._base.transient import retry_after
@@ -973,12 +973,12 @@ class Runner(Generic[S]):
         """
         requested = retry_after(error)
         when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "shortly"
-        message = scrub(str(error))  # the health report reaches signals and the webhook
+        message = scrub(str(error))  # it becomes a part of the health report
         log.warning("agent %r will retry %s: %s", self._agent.name, when, message)
         reason = (
             f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
         )
-        self._last_error = reason[:MAX_REASON] or type(error).__name__
+        self._last_error = shorten(reason, MAX_REASON) or type(error).__name__
         await self._sleep(max(self._next_pause(), requested), own)
 
     def _next_pause(self) -> float:
@@ -1003,7 +1003,7 @@ class Runner(Generic[S]):
         """Wait until an effect with an unknown outcome is resolved, or until the claim ends."""
         log.warning("agent %r is waiting for an effect to be resolved: %s", own.name, unknown)
         wait = ResolutionWait(own, unknown)
-        self._last_error = wait.reason[:MAX_REASON]
+        self._last_error = shorten(wait.reason, MAX_REASON)
         pause = self._next_pause()
         while await self._sleep(pause, own) and wait.is_open():
             if wait.needs_release:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Hides secrets in error messages. The TypeScript package implements the same rules."""
+"""Hides secrets in error messages, by the same rules as in TypeScript, and shortens messages."""
 
 from __future__ import annotations
 
@@ -40,3 +40,8 @@ def scrub(text: str) -> str:
     for pattern in SECRETS:
         text = re.sub(pattern, rf"\1{HIDDEN}", text)
     return text[:MAX_TEXT]
+
+
+def shorten(text: str, limit: int) -> str:
+    """Return at most ``limit`` characters of a text. A shortened text ends with "…"."""
+    return text if len(text) <= limit else text[: limit - 1] + "…"

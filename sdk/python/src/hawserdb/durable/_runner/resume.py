@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._base.errors import HawserError, OwnershipLost, TooLarge
+from ..._base.scrub import shorten
 from ..._engine import events, kinds
 from ..._engine.questions import withdraw_unreached
 from ..._engine.records import has_open_attempt
@@ -328,6 +329,6 @@ def _fail(execution: Execution, error: BaseException) -> None:
     journal = execution.journal
     journal.about["failed"] = sorted(execution.errors.culprits(error))
     # If the error is another run's RunFailed, its advice does not apply to this run.
-    reason = describe(error).removesuffix(f". {RunFailed.advice}")[:MAX_REASON]
+    reason = shorten(describe(error).removesuffix(f". {RunFailed.advice}"), MAX_REASON)
     journal.ask(kinds.FAILED, failure_question(reason.removesuffix(".")), ["again"], reason=reason)
     journal.save(WAITING)
