@@ -131,8 +131,9 @@ def test_a_moved_error_is_found(deploy):
 
 
 def test_only_an_ambiguous_class_that_selects_a_clause_is_refused(deploy):
-    source = "class Declined(Exception): pass"
-    declined, wrapper = deploy(shop=source).Declined("no"), ValueError("no")
+    # No other test may define a class with this name.
+    source = "class Bounced(Exception): pass"
+    declined, wrapper = deploy(shop=source).Bounced("no"), ValueError("no")
     wrapper.__cause__ = declined
     plain, group, caused = (
         stored(pack_error(error)) for error in (declined, ExceptionGroup("", [declined]), wrapper)
@@ -143,7 +144,7 @@ def test_only_an_ambiguous_class_that_selects_a_clause_is_refused(deploy):
     deploy(billing=source, bank=source)
     check_error_class(caused)
     assert type(unpack_error(caused)) is ValueError
-    with pytest.raises(Invalid, match="may have moved to bank:Declined or billing:Declined"):
+    with pytest.raises(Invalid, match="may have moved to bank:Bounced or billing:Bounced"):
         check_error_class(group)
 
 
