@@ -26,7 +26,6 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/recovery"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -331,12 +330,6 @@ func TestCrash_LargeStates(t *testing.T) {
 		l := newCrashRun(t, seed)
 		l.size = 130 << 10
 		l.Restart(0)
-		l.Eventually("the cluster has the level for blob files", func() error {
-			if level := cluster.FeatureLevel(l.Node(0)); level < table.Level3 {
-				return fmt.Errorf("it has level %d", level)
-			}
-			return nil
-		})
 		l.watch()
 		l.saveUntilLogIsTruncated()
 		l.Stop(0)

@@ -60,9 +60,6 @@ func Proposed(n *Node) propose.Stats { return n.proposer.Stats() }
 // Machine returns n's state machine.
 func Machine(n *Node) *fsm.Machine { return n.machine }
 
-// FeatureLevel returns the feature level of n's state machine.
-func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }
-
 // Reach returns n's term and the index of the last entry in its log or its state.
 func Reach(n *Node) (term, last uint64) {
 	last, _ = n.lastAndApplied()

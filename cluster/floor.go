@@ -38,7 +38,7 @@ const floorRemedy = `if the cluster holds an upgrade, run "hawser cluster finish
 
 // firstLevel implements the field FirstLevel of propose.Config.
 func (n *Node) firstLevel(ctx context.Context, term uint64) (uint32, error) {
-	if err := n.replica.barrier(ctx); err != nil { // until then, an empty state does not prove a new cluster
+	if err := n.replica.awaitApplied(ctx); err != nil { // until then, an empty state does not prove a new cluster
 		return 0, err
 	}
 	info := n.machine.Info()

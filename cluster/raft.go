@@ -163,9 +163,9 @@ func (r *replica) Demote(ctx context.Context, id string, prevIndex uint64) error
 	return r.change(ctx, func(raft *consensus.Replica) error { return raft.Demote(ctx, id, prevIndex) })
 }
 
-// barrier waits until this leader has applied all entries of earlier terms.
-func (r *replica) barrier(ctx context.Context) error {
-	return r.withRaft(func(raft *consensus.Replica) error { return raft.Barrier(ctx) })
+// awaitApplied waits until this leader has applied all entries of earlier terms.
+func (r *replica) awaitApplied(ctx context.Context) error {
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.AwaitApplied(ctx) })
 }
 
 // Transfer implements membership.Raft. Once a voter can take over, Transfer pauses the proposer:

@@ -191,7 +191,7 @@ func (r *Replica) replayCommitted() error {
 }
 
 // unapplied yields the entries of the log that the state machine has not applied. It stops at the first
-// unreadable entry, which checkStart has ruled out.
+// entry that it cannot read.
 func (r *Replica) unapplied(yield func(fsm.Entry) bool) {
 	_, last := r.logs.bounds()
 	for index := r.appliedIndex() + 1; index <= last; index++ {

@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	hawser "github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // proposeTimeout limits the wait for raft to accept an entry.
@@ -46,9 +48,27 @@ func (r *Replica) Propose(data []byte) error {
 	return &hawser.Error{Code: code, Op: op, Err: err}
 }
 
-// Barrier waits until this leader has applied every entry that is in its log.
-func (r *Replica) Barrier(ctx context.Context) error {
-	return r.change(ctx, "apply the log", r.cfg.ID, (*raft.Raft).Barrier)
+// AwaitApplied waits until this leader has applied its whole log. Raft's own barrier is unsuitable,
+// because a shutdown may never answer it.
+func (r *Replica) AwaitApplied(ctx context.Context) error {
+	for !r.hasAppliedAll() {
+		if !r.isLeading() {
+			return &hawser.Error{Code: hawser.CodeNotLeader, Op: "apply the log"}
+		}
+		if !async.Sleep(ctx, transferPoll) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (r *Replica) hasAppliedAll() bool {
+	applied, hasMore := r.appliedIndex(), false
+	r.unapplied(func(fsm.Entry) bool {
+		hasMore = true
+		return false
+	})
+	return !hasMore && r.appliedIndex() == applied // otherwise a truncation may have ended the search
 }
 
 // HasState reports whether this replica has ever been part of a cluster, that is, whether it has a

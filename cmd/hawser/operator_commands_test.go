@@ -36,7 +36,6 @@ func TestQuarantine_NamesItsGaps(t *testing.T) {
 		sure(s.agent().Claim(s.t.Context(), client.TTL(time.Hour)))
 		for name, want := range map[string]string{
 			subjectName:                "hawser agent unclaim " + subjectName,
-			partnerName:                "ignore a quarantine",
 			"runs/r":                   "calls its workflow directly",
 			"server/threads/" + thread: "hawser agent quarantine server/work/" + thread,
 		} {

@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -21,7 +22,7 @@ func chat(ctx context.Context, c *client.Client, name, id, text string, show fun
 	if hawser.CheckEffectID(id) != nil || len(id) > 100 { // the step's rejection could not name this request
 		return errors.New("a request needs a short, unique ID")
 	}
-	if _, err := client.SendJSON(ctx, c, name, message{id, text}, client.CreateRecipient()); err != nil {
+	if _, err := client.SendJSON(ctx, c, name, message{id, text}, client.CreateRecipient("user="+path.Base(name))); err != nil {
 		return err
 	}
 	var chunks []chunk

@@ -32,6 +32,9 @@ func TestDiffer_Rows(t *testing.T) {
 		}
 		return found, nil
 	}}
+	d.compare = func(older, newer client.Checkpoint) (client.Diff, error) {
+		return client.CompareContext(t.Context(), older, newer)
+	}
 	txn := hawser.TxnInfo{Participants: []hawser.TxnParticipant{{Agent: hawser.AgentID{Name: "idle"}}}}
 	for _, name := range []string{"denied", "pruned", "new", "same", "payer"} {
 		txn.Participants = append(txn.Participants, hawser.TxnParticipant{Agent: hawser.AgentID{Name: name}, Version: 5})
