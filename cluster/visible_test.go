@@ -90,19 +90,7 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		return slices.Compact(slices.DeleteFunc(regexp.MustCompile(`"crew[^"]*"`).FindAllString(text, -1), func(name string) bool { return strings.Contains(name, "hidden") }))
 	}
 	all, part, tried := connAs(t, c, 0, root), connAs(t, c, 0, token), 0
-	for _, row := range authz.Table {
-		found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(strings.ReplaceAll(row.Method[1:], "/", ".")))
-		m, ok := found.(protoreflect.MethodDescriptor)
-		if err != nil || !ok || m.Input().Fields().ByName("namespace") == nil || m.Input().Fields().ByName("page_token") == nil {
-			continue
-		}
-		// The page tokens of these calls name agents, so they need their whole scope.
-		if row.Method == hawserv1.Transactions_ListUndone_FullMethodName || row.Action == "set-retention" {
-			if text, err := pages(t, part, row.Method, m, 1); status.Code(err) != codes.PermissionDenied {
-				t.Errorf("%s: %q, %v; want a refusal", row.Action, text, err)
-			}
-			continue
-		}
+	check := func(row authz.Row, m protoreflect.MethodDescriptor) {
 		tried++
 		var want []string
 		c.Eventually(row.Action+" shows the administrator the agents", func() error {
@@ -119,6 +107,32 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 			}
 		}
 	}
+	var checkUnstarted func() // runs last, because its agents would show in the other lists
+	for _, row := range authz.Table {
+		found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(strings.ReplaceAll(row.Method[1:], "/", ".")))
+		m, ok := found.(protoreflect.MethodDescriptor)
+		if err != nil || !ok || m.Input().Fields().ByName("namespace") == nil || m.Input().Fields().ByName("page_token") == nil {
+			continue
+		}
+		// The page tokens of these calls name agents, so they need their whole scope.
+		if row.Method == hawserv1.Transactions_ListUndone_FullMethodName || row.Action == "set-retention" {
+			if text, err := pages(t, part, row.Method, m, 1); status.Code(err) != codes.PermissionDenied {
+				t.Errorf("%s: %q, %v; want a refusal", row.Action, text, err)
+			}
+			continue
+		}
+		if row.Method == hawserv1.Messages_ListUnstarted_FullMethodName {
+			checkUnstarted = func() { check(row, m) }
+		} else {
+			check(row, m)
+		}
+	}
+	for _, name := range []string{"a-hidden/new", "crew/new", "crew-hidden/new", "crew-x/new", "crew/a/new", "crew/b/new", "hidden/new"} {
+		if _, err := admin.Agent("sender").Save(ctx, nil, client.Overwrite(), client.Emit(name, nil, client.CreateRecipient())); err != nil {
+			t.Fatal(err)
+		}
+	}
+	checkUnstarted()
 	if tried < 7 {
 		t.Errorf("only %d lists were tried", tried)
 	}
