@@ -240,6 +240,15 @@ export class Turn<S> {
     this.#state = state;
   }
 
+  /**
+   * Returns the cluster's time in ms since 1970, without a request. Use it for deadlines that the state keeps. A
+   * repeated step gets a later time. If a test clock advances while the step's own code runs, the result follows
+   * at the step's next wait or request.
+   */
+  now(): number {
+    return Math.floor(this.agent.db.clock.now());
+  }
+
   /** Reports progress, and allows `ms` until the next report. The default is `stepLimit`. */
   progress(ms?: number): void {
     if (this.hasFailed) return;
@@ -316,7 +325,7 @@ export class Turn<S> {
   async ask(agent: string, question: unknown, options: ReceiveOptions = {}): Promise<Message | undefined> {
     this.checkConflict();
     this.voter?.warnIfClosed();
-    return this.#wait("an answer", () => this.questions.ask(agent, question, options));
+    return this.#wait("an answer", () => this.#followingClock(() => this.questions.ask(agent, question, options)));
   }
 
   /**
@@ -392,7 +401,7 @@ export class Turn<S> {
       if (!this.isServed || !hasCode(error, "invalid")) throw error;
     }
     try {
-      return await work();
+      return await this.#followingClock(work);
     } finally {
       await this.resume();
     }
@@ -429,6 +438,14 @@ export class Turn<S> {
       hold.waitsFor = "";
       this.progress();
     }
+  }
+
+  /** Reads a test clock after a wait, because the response to a long poll has the time of its request. */
+  async #followingClock<T>(work: () => Promise<T> | T): Promise<T> {
+    const result = await work();
+    const { clock } = this.agent.db;
+    if (clock.isTest) await clock.read();
+    return result;
   }
 
   /**
@@ -615,6 +632,7 @@ export class Runner<S> {
     if (this.options.signal) own.stop = AbortSignal.any([own.signal, this.options.signal]);
     logLoss(own, this.warn);
     await logTakeover(own, this.warn);
+    await own.db.clock.learn(); // the claim of `hawser agent run` reports no time
     if (this.#lastOwned?.lastSave !== own.lastSave) {
       // Another owner may have completed the step.
       this.history.commits = new StepCommits(this.#warnings);

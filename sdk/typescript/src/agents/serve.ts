@@ -43,7 +43,7 @@ export interface ServeTurn<S> extends Omit<Turn<S>, "receive"> {
    * still cause steps before that time.
    */
   sleepUntil(time: Date | number | null): void;
-  /** Sets the wake time to `ms` from now, by the cluster's clock. */
+  /** Sets the wake time to `ms` after `now()`. */
   sleepFor(ms: number): void;
 }
 

@@ -33,6 +33,7 @@ import { Transaction } from "../store/transaction.js";
 import { Watch, type WatchOptions } from "../store/watch.js";
 import { CallPolicy, type CallPolicyOptions } from "../tasks/calls.js";
 import type { Answer, Call } from "../transport/call.js";
+import type { ClusterClock } from "../transport/clock.js";
 import { Credentials, environment } from "../transport/credentials.js";
 import { Folder, isFolder } from "../transport/folder.js";
 import { parseCluster, Transport } from "../transport/http.js";
@@ -90,6 +91,8 @@ export class Hawser {
   /** @internal */
   readonly keeper: LeaseKeeper;
   /** @internal */
+  readonly clock: ClusterClock;
+  /** @internal */
   readonly sender = new Sender(this);
   /** @internal */
   readonly streamSender = new StreamSender(this);
@@ -118,6 +121,7 @@ export class Hawser {
     this.isLocal = this.#transport.isLocal;
     this.sendsDeltas = !this.isLocal;
     this.keeper = new LeaseKeeper(this.#transport);
+    this.clock = this.#transport.clock;
   }
 
   /**

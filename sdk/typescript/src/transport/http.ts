@@ -5,6 +5,7 @@
 
 import { invalid } from "../base/errors.js";
 import type { Answer, Call } from "./call.js";
+import { ClusterClock } from "./clock.js";
 import { type CredentialSettings, Credentials } from "./credentials.js";
 import { Folder, type FolderSettings } from "./folder.js";
 import { type KnownHosts, knownHosts, prefetch, rememberHosts } from "./host.js";
@@ -22,6 +23,7 @@ export interface Settings extends CredentialSettings {
 
 /** Sends requests to nodes, and retries retryable errors until the timeout. */
 export class Transport {
+  readonly clock = new ClusterClock(() => this.call("GET", "cluster"));
   readonly #given: string;
   readonly #nodes: Nodes;
   readonly #timeout: number;
@@ -70,8 +72,11 @@ export class Transport {
     const transfer = new Transfer(this.#transfers, method, path, call);
     const leave = call.admit && !transfer.needsPlace ? await call.admit(call.signal) : undefined;
     try {
-      const answer = new CallProgress(this.#nodes, method, path, call, call.timeout ?? this.#timeout, transfer).run(leave);
-      return await (path === "renew" && call.attempt ? this.#transfers.yieldTo(answer, call.attempt / 2) : answer);
+      const since = performance.now();
+      const pending = new CallProgress(this.#nodes, method, path, call, call.timeout ?? this.#timeout, transfer).run(leave);
+      const answer = await (path === "renew" && call.attempt ? this.#transfers.yieldTo(pending, call.attempt / 2) : pending);
+      this.clock.observeHeaders(answer.headers, since);
+      return answer;
     } finally {
       leave?.();
     }

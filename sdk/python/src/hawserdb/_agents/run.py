@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import datetime
 import functools
 import inspect
 import logging
@@ -150,6 +151,16 @@ class Turn(Generic[S]):
     @state.setter
     def state(self, state: S) -> None:
         self._state.assign(state)
+
+    def now(self) -> datetime.datetime:
+        """Return the cluster's time, in UTC. Use it for deadlines that the state keeps.
+
+        A repeated step gets a later time. If the node has a test clock, the call reads that clock
+        with a request.
+        """
+        clock = self.agent._db._clock
+        seconds = clock.read() if clock.is_known else clock.recent()
+        return datetime.datetime.fromtimestamp(seconds, datetime.UTC)
 
     def progress(self, limit: float | None = None) -> None:
         """Report that the step is making progress, so that it does not count as hung.

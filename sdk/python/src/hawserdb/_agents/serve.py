@@ -89,7 +89,6 @@ class ServeTurn(Turn[S]):
     woke: bool = False
     """Whether the agent's wake time has come. The save after this step clears that wake time."""
     _wake: float | None  # the next wake time, in ms since 1970
-    _clock: Callable[[], float]
 
     def sleep_until(self, time: datetime.datetime | float | None) -> None:
         """Set the time of the agent's next step, and replace any earlier wake time.
@@ -112,7 +111,7 @@ class ServeTurn(Turn[S]):
         )
 
     def sleep_for(self, duration: datetime.timedelta | float) -> None:
-        """Set the wake time relative to the cluster's clock. See :meth:`ServeTurn.sleep_until`.
+        """Set the wake time relative to :meth:`Turn.now`. See :meth:`ServeTurn.sleep_until`.
 
         Args:
             duration: A ``timedelta``, or seconds.
@@ -122,7 +121,8 @@ class ServeTurn(Turn[S]):
         """
         if isinstance(duration, datetime.timedelta):
             duration = duration.total_seconds()
-        self.sleep_until(self._clock() + finite_seconds(duration, "a timedelta or seconds"))
+        seconds = finite_seconds(duration, "a timedelta or seconds")
+        self.sleep_until(self.now().timestamp() + seconds)
 
     def receive(self, *, timeout: float | None = None) -> Message | None:
         """Return the agent's next message, which the save after this step consumes.
@@ -365,7 +365,7 @@ class DueRunner(Runner[S]):
             voter=self._voter,
             conflicts=self._conflicts,
         )
-        turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
+        turn.woke, turn._wake = woke, None if woke else self._wake
         turn._questions.waiting = self._slot.free
         # A failed step would be repeated, with all of its calls, until the events expire.
         turn._stream.drops_if_full = True

@@ -448,6 +448,7 @@ class AsyncTurn(Generic[S]):
         self.agent = AsyncOwned(turn.agent)
         self.send = turn.send
         self.answer = turn.answer
+        self.now = turn.now
         self.progress = turn.progress
 
     @property
