@@ -10,12 +10,15 @@ import { isFinished, labelHeader } from "../base/version.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
 import { answers, type Message } from "../store/message.js";
+import type { Answer, Call } from "../transport/call.js";
 import { Occurrences } from "./occurrences.js";
 
 export const answerTo = "hawser.answer-to"; // the label of a question: the agent that waits for the answer
 
 const pollInterval = 5000; // ms between checks that the recipient can still answer
 export const maxConsumed = 100; // max messages that one save can consume
+const maxKeptTimeout = 10 * 365 * 86_400_000; // ms; the node is not given a longer timeout
+const reportTimeout = 2000; // ms for reporting that a question has timed out
 
 /** A question, with the sender session that identifies it. */
 interface Question {
@@ -23,6 +26,9 @@ interface Question {
   data: Encoded["data"];
   session: string;
 }
+
+/** Options for the request that sends a question. With `check`, the request only checks the question. */
+type SendOptions = Pick<Call, "headers" | "timeout"> & { check?: "true" };
 
 /**
  * The questions that an agent asks between two saves.
@@ -36,13 +42,16 @@ export class Questions {
   /** Called before the wait for an answer, after the question was sent. Its result is called after the wait. */
   beginWait = (): (() => void) => () => {};
   readonly #own: Owned;
-  readonly #ensureVersion: () => Promise<void>;
+  readonly #ensureVersion: (() => Promise<void>) | undefined;
   #occurrences = new Occurrences();
   readonly #sessions = new Set<string>();
   readonly #seen = new Set<number>();
 
-  /** `ensureVersion` saves the agent's first version, if it has none. */
-  constructor(own: Owned, ensureVersion: () => Promise<void> = async () => {}) {
+  /**
+   * `ensureVersion` saves the agent's first version, if it has none. An asker outside of a step passes none, and no
+   * other process can resume its questions.
+   */
+  constructor(own: Owned, ensureVersion?: () => Promise<void>) {
     this.#own = own;
     this.#ensureVersion = ensureVersion;
   }
@@ -53,7 +62,7 @@ export class Questions {
     const to = own.db.nameOf(agent);
     if (to === own.name) throw invalid("an agent cannot ask itself: it would wait forever");
     const { data } = encode(question);
-    await this.#ensureVersion();
+    await this.#ensureVersion?.();
     const { lastSave } = own;
     const [occurrence, free] = this.#occurrences.take(`${to}\n${data.toBase64()}`); // before the digest, to keep the order of calls
     let answer: Message | undefined;
@@ -68,9 +77,10 @@ export class Questions {
   }
 
   /** Returns the answer in the inbox, or sends the question and waits for the answer. */
-  async #getAnswer({ to, data, session }: Question, options: ReceiveOptions): Promise<Message | undefined> {
+  async #getAnswer(question: Question, options: ReceiveOptions): Promise<Message | undefined> {
     const own = this.#own;
-    const end = performance.now() + (options.timeout ?? Number.POSITIVE_INFINITY);
+    const { to, session } = question;
+    let end = performance.now() + (options.timeout ?? Number.POSITIVE_INFINITY);
     let after = 0;
     const find = async (ms: number): Promise<Message | undefined> => {
       for (let wait = ms; ; wait = 0) {
@@ -86,14 +96,16 @@ export class Questions {
     const earlier = await find(0);
     if (earlier) return earlier;
     let endWait = () => {};
+    let sharedEnd: number;
     try {
       await this.#checkAnswerer(to);
-      await this.#send(to, data, session);
+      sharedEnd = await this.#sendFirst(question, options.timeout ? end : Number.POSITIVE_INFINITY);
+      end = Math.min(end, sharedEnd);
       endWait = this.beginWait();
       for (let left = end - performance.now(); left > 0; left = end - performance.now()) {
         const answer = await find(Math.min(Math.ceil(left), pollInterval));
         if (answer) return answer;
-        if (performance.now() < end) await this.#keepAsked(to, data, session);
+        if (performance.now() < end) await this.#keepAsked(question);
       }
     } catch (error) {
       if (hasCode(error, "refused")) await this.#endSession(session); // so that the failed question can be asked again
@@ -103,16 +115,37 @@ export class Questions {
     } finally {
       endWait();
     }
-    return find(0); // an answer may have arrived in time while this process was paused or disconnected
+    const answer = await find(0); // an answer may have arrived in time while this process was paused or disconnected
+    if (!answer && Number.isFinite(sharedEnd)) await this.#reportTimeout(question);
+    return answer;
+  }
+
+  /**
+   * Sends a question that times out at `end`, and returns the end that the node keeps. That end is earlier if a previous
+   * owner has begun the timeout, and infinite if the node keeps none.
+   */
+  async #sendFirst(question: Question, end: number): Promise<number> {
+    const left = Math.max(Math.ceil(end - performance.now()), 1);
+    const isShared = this.#ensureVersion !== undefined && left <= maxKeptTimeout;
+    const response = await this.#send(question, { headers: isShared ? { "Asker-Timeout": String(left) } : {} });
+    const { timeout_ms = Number.POSITIVE_INFINITY } = response.json() as { timeout_ms?: number };
+    return performance.now() + timeout_ms;
+  }
+
+  /** Makes the next ask of a question start a new timeout, in any process. */
+  async #reportTimeout(question: Question): Promise<void> {
+    const report = { check: "true", headers: { "Asker-Timed-Out": "true" }, timeout: reportTimeout } as const;
+    await this.#send(question, report).catch(() => {}); // on failure, another owner times out at once
+    this.#own.check();
   }
 
   /** Sends a question again if its recipient has lost it. Throws if the question will get no answer. */
-  async #keepAsked(to: string, body: Encoded["data"], session: string): Promise<void> {
-    await this.#checkAnswerer(to);
+  async #keepAsked(question: Question): Promise<void> {
+    await this.#checkAnswerer(question.to);
     try {
-      await this.#send(to, body, session, { check: "true" });
+      await this.#send(question, { check: "true" });
     } catch (error) {
-      if (hasCode(error, "message_gone")) await this.#send(to, body, session);
+      if (hasCode(error, "message_gone")) await this.#send(question);
       else if (hasCode(error, "refused", "invalid")) throw error;
       // After any other error, the caller checks again.
     }
@@ -122,15 +155,17 @@ export class Questions {
    * Sends a question to the agent `to`, or only checks it. The cluster ignores the question if it was
    * already sent in this `session`.
    */
-  async #send(to: string, body: Encoded["data"], session: string, mode: { check?: "true" } = {}): Promise<void> {
+  async #send({ to, data, session }: Question, { check, ...call }: SendOptions = {}): Promise<Answer> {
     this.#sessions.add(session);
+    const query = { session, sequence: 1, check };
     const headers = {
+      ...call.headers,
       "Hawser-Instance": this.#own.db.instance,
       "Asker-Fence": this.#own.hold.fence,
       ...labelHeader({ [answerTo]: this.#own.name }),
     };
     try {
-      await this.#own.db.call("POST", `messages/${to}`, { query: { session, sequence: 1, ...mode }, headers, body, write: true });
+      return await this.#own.db.call("POST", `messages/${to}`, { ...call, query, headers, body: data, write: true });
     } catch (error) {
       if (hasCode(error, "not_found")) throw absent(to, "the agent does not exist, and no process is running it");
       if (hasCode(error, "fenced")) {

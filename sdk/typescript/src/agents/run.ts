@@ -3,6 +3,7 @@
 
 // Runs an agent in steps, in one process at a time.
 
+import { random } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { type CreateOptions, checkedCreation } from "../base/tags.js";
@@ -15,7 +16,7 @@ import { UnknownFields } from "../codec/unknown.js";
 import type { Hold } from "../leases/lease.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
 import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
-import type { Saving, Sending } from "../store/batch.js";
+import type { Saving, Sending, Withdrawal } from "../store/batch.js";
 import type { AnyEffectOptions, EffectOptions, ParsedEffectOptions } from "../store/effect.js";
 import { answers, type Message } from "../store/message.js";
 import { poll, type UnknownEffect, unknownEffect } from "../store/resolution.js";
@@ -191,6 +192,7 @@ export class Turn<S> {
   readonly #save: (turn: Turn<S>) => Promise<void>;
   readonly #limit: number | undefined;
   readonly #sent: Sending[] = [];
+  readonly #withdrawn: Withdrawal[] = [];
 
   /** @internal */
   constructor(
@@ -315,12 +317,15 @@ export class Turn<S> {
 
   /**
    * Asks another agent, and waits for the answer. The question is sent once: a retry of the step,
-   * in any process, waits for the same answer. A late answer is dropped. If the other agent is not
-   * running, the step is retried after a delay. An agent with `prepare` cannot vote meanwhile, unless it
-   * asks inside `wait`.
+   * in any process, waits for the same answer. The step's save withdraws a question without an answer.
+   * If the other agent is not running, the step is retried after a delay. An agent with `prepare` cannot
+   * vote meanwhile, unless it asks inside `wait`. For a long wait, use `sendQuestion`.
    */
   ask(agent: string, question: unknown, options?: { signal?: AbortSignal }): Promise<Message>;
-  /** Asks another agent, and returns `undefined` after `timeout`. */
+  /**
+   * Asks another agent, and returns `undefined` after `timeout`. The timeout continues if another process takes over.
+   * After it has expired, an equal call starts a new one.
+   */
   ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined>;
   async ask(agent: string, question: unknown, options: ReceiveOptions = {}): Promise<Message | undefined> {
     this.checkConflict();
@@ -330,7 +335,7 @@ export class Turn<S> {
 
   /**
    * Answers a question from `receive`. The answer is sent with the save after this step. For a
-   * message that is not a question, it does nothing.
+   * message that is not a question, or for a withdrawn question, nothing is delivered.
    */
   answer(question: Message, payload: unknown): void {
     const asker = question.labels[answerTo];
@@ -458,6 +463,32 @@ export class Turn<S> {
   }
 
   /**
+   * Sends a question with the save after this step, as `send` does, and returns its id at once. The answer arrives as a
+   * message, for which `answers(id)` is true. The question has no timeout. It is withdrawn when this agent finishes or
+   * is deleted.
+   *
+   * Keep the id in the state. A repeated step gets another id, so do not pass it to an effect or a transaction before
+   * the save.
+   */
+  sendQuestion(agent: string, question: unknown, options: CreateOptions = {}): string {
+    const { db, name } = this.agent;
+    if (db.nameOf(agent) === name) throw invalid(`agent ${name} cannot ask itself; send a message instead`);
+    const { create, tags } = checkedCreation(options);
+    const id = random(16);
+    this.#sent.push([agent, encode(question).data, undefined, create, tags, id]);
+    return id;
+  }
+
+  /**
+   * Withdraws a question of `sendQuestion`, atomically with the save after this step. The question leaves the list of
+   * questions that wait for a person, and later answers are not delivered. An answer that was sent before the save still
+   * arrives. For an empty id or an answered question, the call has no effect.
+   */
+  withdrawQuestion(agent: string, id: string | null | undefined): void {
+    if (id) this.#withdrawn.push([agent, id]);
+  }
+
+  /**
    * Appends a JSON value of up to 64 KiB to the agent's output stream. The first chunk is sent at
    * once, and later chunks are batched. The call waits only during a `save`, or while more than 1 MiB
    * is unsent. If the cluster rejects a chunk, a later call throws, and the step fails. If the stream
@@ -490,14 +521,16 @@ export class Turn<S> {
    * @internal Calls `save` with the messages that the step has consumed and sent. If `save` fails,
    *   the messages are kept for the next save.
    */
-  async carry(save: (messages: Required<Pick<Saving, "consume" | "send">>) => Promise<void>): Promise<void> {
+  async carry(save: (messages: Required<Pick<Saving, "consume" | "send" | "withdraw">>) => Promise<void>): Promise<void> {
     const consumed = this.consumed.splice(0);
     const sent = this.#sent.splice(0);
+    const withdraw = this.#withdrawn.splice(0);
     try {
-      await save({ consume: this.questions.settle(consumed.map((message) => message.number)), send: sent });
+      await save({ consume: this.questions.settle(consumed.map((message) => message.number)), send: sent, withdraw });
     } catch (error) {
       this.consumed.unshift(...consumed);
       this.#sent.unshift(...sent);
+      this.#withdrawn.unshift(...withdraw);
       throw error;
     }
     await this.questions.close();

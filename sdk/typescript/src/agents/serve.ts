@@ -416,7 +416,10 @@ class DueRunner<S> extends Runner<S> {
     await this.betweenSteps(own, async () => {});
     let wake = woke ? null : this.#wake;
     const handledBefore = this.#handled;
-    if (woke) this.#handled = this.#wake ?? this.#handled;
+    if (woke && this.#wake !== null) {
+      this.#handled = this.#wake;
+      own.db.clock.observe(this.#wake, Number.NEGATIVE_INFINITY); // a later message can precede the estimate
+    }
     // With a test clock, `sleepFor` reads the node's time, and the save uses this corrected wake time.
     let correctedWake: Promise<number> | undefined;
     // Saves in the middle of a step, and keeps the agent due. The save may consume the message that

@@ -173,8 +173,8 @@ export class Agent {
 
   /** @internal Saves an encoded state. */
   async write(saving: Saving, overwrite = false): Promise<Version> {
-    const { data, labels, schema, tags, order, consume = [], send = [] } = saving;
-    const hasMessages = consume.length + send.length > 0;
+    const { data, labels, schema, tags, order, consume = [], send = [], withdraw = [] } = saving;
+    const hasMessages = consume.length + send.length + withdraw.length > 0;
     if (overwrite && hasMessages) throw invalid("cannot overwrite in a save with messages: load the agent, then save");
     const digest = await this.cache.sha256(data);
     const what = () =>

@@ -21,7 +21,11 @@ export type Sending = [
   labels?: Record<string, string> | undefined,
   create?: boolean | undefined,
   tags?: readonly string[] | undefined,
+  question?: string | undefined,
 ];
+
+/** The recipient and the id of a question to withdraw. */
+export type Withdrawal = [agent: string, question: string];
 
 /** One agent's save in an atomic batch: its state, its metadata and its messages. */
 export interface Saving extends Encoded, TagOptions {
@@ -31,6 +35,8 @@ export interface Saving extends Encoded, TagOptions {
   consume?: number[];
   /** Messages to other agents. */
   send?: Sending[];
+  /** Questions to withdraw, after the messages are sent. */
+  withdraw?: Withdrawal[];
   /** If false, the save throws at once if the inbox of a recipient is full. */
   waitsForInbox?: boolean;
   /** Whether the save records the progress of a step, so that the node forgets the step's commits. */
@@ -89,13 +95,17 @@ function newWrite(db: Connection, savings: [Handle, Saving][]): Call {
 }
 
 /** Returns the fields of a part's JSON line that do not depend on the form of the state. */
-function headOf(db: Connection, agent: Handle, { type, labels, tags, order, schema, consume, send }: Saving): object {
-  const messages = send?.map(([to, payload, labels, create, recipientTags]) => ({
+function headOf(db: Connection, agent: Handle, saving: Saving): object {
+  const { type, labels, tags, order, schema, consume, send, withdraw } = saving;
+  const sent = send?.map(([to, payload, labels, create, recipientTags, question]) => ({
     agent: db.nameOf(to),
     labels,
+    question,
     ...(create && { create, tags: recipientTags }),
     ...partOf(payload),
   }));
+  const withdrawals = withdraw?.map(([to, question]) => ({ agent: db.nameOf(to), withdraw: question }));
+  const messages = withdrawals ? [...(sent ?? []), ...withdrawals] : sent;
   return { agent: agent.name, content_type: type, labels, tags, order, schema, consume, send: messages, ...agent.condition() };
 }
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -23,9 +23,12 @@ from .._codec import state as _state
 from .._store.agent import Owned
 from .._store.message import ANSWER_TO, ANSWERS, Message
 from .._store.step import Step, current_scope
+from .._transport.exchange import Answer
 
 POLL_INTERVAL = 5.0  # seconds between two checks that the recipient can still answer
 MAX_CONSUMED = 100  # messages per save
+MAX_KEPT_TIMEOUT = 10 * 365 * 86400  # seconds; the node is not given a longer timeout
+REPORT_TIMEOUT = 2.0  # seconds for reporting that a question has timed out
 
 
 @dataclass(eq=False)
@@ -58,6 +61,8 @@ class Questions:
         self._own = own
         scope = current_scope()
         self._step = step or (scope.step if scope else None)  # the step that waits for the answers
+        # Only the question of a turn can be resumed by another process.
+        self._shares_timeouts = step is not None
         self._ensure_version = ensure_version  # saves the agent's first version, if it has none
         self._occurrences = Occurrences()
         self._sessions: set[str] = set()
@@ -126,7 +131,8 @@ class Questions:
             return answer
         try:
             self._check_answerer(to)
-            self._send(to, payload, session)
+            shared_end = self._send_first(to, payload, session, end if timeout else math.inf)
+            end = min(end, shared_end)
             with self.waiting(), self._step.waiting() if self._step else contextlib.nullcontext():
                 while (remaining := end - now()) > 0:
                     answer = await find(min(remaining, POLL_INTERVAL, own._poll))
@@ -142,7 +148,30 @@ class Questions:
                 return answer
             raise
         # An answer may have arrived in time while this process was paused or disconnected.
-        return await find(0)
+        answer = await find(0)
+        if not answer and shared_end < math.inf:
+            self._report_timeout(to, payload, session)
+        return answer
+
+    def _send_first(self, to: str, payload: bytes, session: str, end: float) -> float:
+        """Send a question that times out at ``end``, and return the end that the node keeps.
+
+        That end is earlier if a previous owner has begun the timeout, and infinite if the node
+        keeps none.
+        """
+        left = end - now()
+        headers = {}
+        if self._shares_timeouts and left <= MAX_KEPT_TIMEOUT:
+            headers["Asker-Timeout"] = str(max(math.ceil(1000 * left), 1))
+        response = self._send(to, payload, session, headers=headers).json()
+        return now() + float(response.get("timeout_ms", math.inf)) / 1000
+
+    def _report_timeout(self, to: str, payload: bytes, session: str) -> None:
+        """Make the next ask of a question start a new timeout, in any process."""
+        headers = {"Asker-Timed-Out": "true"}
+        with contextlib.suppress(HawserError):  # on failure, another owner times out at once
+            self._send(to, payload, session, check=True, headers=headers, timeout=REPORT_TIMEOUT)
+        self._own.check()
 
     def _keep_asked(self, to: str, payload: bytes, session: str) -> None:
         """Send a question again if its recipient has lost it. Raise if it will get no answer."""
@@ -156,17 +185,33 @@ class Questions:
                 raise
             # After any other error, the caller checks again.
 
-    def _send(self, to: str, payload: bytes, session: str, *, check: bool = False) -> None:
+    def _send(
+        self,
+        to: str,
+        payload: bytes,
+        session: str,
+        *,
+        check: bool = False,
+        headers: Mapping[str, str] | None = None,
+        timeout: float | None = None,
+    ) -> Answer:
         """Send a question, or only check it. The session id deduplicates the question."""
         headers = {
+            **(headers or {}),
             "Hawser-Instance": self._own._db.instance,
             "Asker-Fence": self._own._fence()["Hawser-Fence"],
             **header_of({ANSWER_TO: self._own.name}),
         }
         query = {"session": session, "sequence": 1, **({"check": "true"} if check else {})}
         try:
-            self._own._db.call(
-                "POST", "messages/" + to, query=query, headers=headers, body=payload, write=True
+            return self._own._db.call(
+                "POST",
+                "messages/" + to,
+                query=query,
+                headers=headers,
+                body=payload,
+                write=True,
+                timeout=timeout,
             )
         except Fenced as error:
             self._own.hold._lose(error.detail)

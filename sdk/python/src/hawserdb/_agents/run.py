@@ -11,6 +11,7 @@ import datetime
 import functools
 import inspect
 import logging
+import secrets
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import Any, Generic, TypeVar, cast, overload
 
@@ -42,7 +43,7 @@ from .._leases.takeover import log_loss, log_takeover
 from .._store.agent import Client, Owned
 from .._store.effect import Policy, Scalar
 from .._store.hazards import warn_once
-from .._store.message import ANSWER_TO, ANSWERS, Message, Messages
+from .._store.message import ANSWER_TO, ANSWERS, QUESTION, Message, Messages
 from .._store.resolution import ResolutionWait, unknown_effect
 from .._store.step import FORGET_COMMITS, KEEP_COMMITS, Scope, current_scope, in_scope
 from .._store.turn_stream import TurnStream
@@ -134,6 +135,7 @@ class Turn(Generic[S]):
         self._save = save
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
         self._created: dict[str, tuple[str, ...]] = {}
+        self._withdrawn: list[tuple[str, str]] = []
         self._questions = Questions(own, self._step, self._step.ensure_version)
         self._stream = TurnStream(own)
         own._taken = 0  # redeliver the messages that no save has consumed
@@ -326,24 +328,72 @@ class Turn(Generic[S]):
                 ``start`` state.
             tags: With ``create``, the tags of the new agent. An existing agent keeps its tags.
         """
+        self._send(agent, payload, {}, create, tags)
+
+    def _send(
+        self, agent: str, payload: Any, labels: dict[str, str], create: bool, tags: Iterable[str]
+    ) -> None:
         new_tags = recipient_tags(create, tags)
-        self._sent.append((agent, _state.encode_payload(payload), {}))
+        self._sent.append((agent, _state.encode_payload(payload), labels))
         if create:
             self._created[agent] = tuple(dict.fromkeys(self._created.get(agent, ()) + new_tags))
+
+    def send_question(
+        self, agent: str, question: Any, *, create: bool = False, tags: Iterable[str] = ()
+    ) -> str:
+        """Send a question with the save after this step, and do not wait for the answer.
+
+        The answer arrives as a message, for which :meth:`Message.answers` is true. The question has
+        no timeout. It is withdrawn when this agent finishes or is deleted.
+
+        Args:
+            agent: The name of the agent to ask.
+            question: The payload of the question.
+            create: Create the recipient if it does not exist; see :meth:`Turn.send`.
+            tags: With ``create``, the tags of the new agent.
+
+        Returns:
+            The id of the question. Keep it in the state. A repeated step gets another id, so do
+            not pass it to an effect or a transaction before the save.
+
+        Raises:
+            Invalid: The agent asks itself.
+        """
+        if self.agent._db._name_of(agent) == self.agent.name:
+            raise Invalid(f"agent {self.agent.name!r} cannot ask itself; send a message instead")
+        question_id = secrets.token_hex(16)
+        self._send(agent, question, {QUESTION: question_id}, create, tags)
+        return question_id
+
+    def withdraw_question(self, agent: str, id: str | None) -> None:  # noqa: A002
+        """Withdraw a question, atomically with the save after this step.
+
+        The question leaves the list of questions that wait for a person, and later answers are not
+        delivered. An answer that was sent before the save still arrives.
+
+        Args:
+            agent: The name of the agent that was asked.
+            id: The result of :meth:`Turn.send_question`. For None, ``""`` or an answered question,
+                the call has no effect.
+        """
+        if id:
+            self._withdrawn.append((agent, id))
 
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
         """Send a question to another agent, and wait for the answer.
 
         The question is sent once. A repeated step, in this or another process, waits for the same
-        answer. Each call asks its own question, also beside an equal one. A late answer is dropped.
-        If no agent is there to answer, the step is repeated after a pause.
+        answer. Each call asks its own question, also beside an equal one. The step's save withdraws
+        a question without an answer. If no agent is there to answer, the step is repeated after a
+        pause. For a long wait, use :meth:`Turn.send_question`.
 
         An agent with ``prepare`` cannot vote meanwhile, unless it asks inside :meth:`Turn.wait`.
 
         Args:
             agent: The name of the agent to ask.
             question: The payload of the question.
-            timeout: The seconds to wait; by default there is no limit.
+            timeout: The seconds to wait; by default there is no limit. The timeout continues if
+                another process takes over. After it has expired, an equal call starts a new one.
 
         Returns:
             The answer, or None after the timeout.
@@ -363,7 +413,7 @@ class Turn(Generic[S]):
     def answer(self, question: Message, payload: Any) -> None:
         """Answer a question, atomically with the save after this step.
 
-        Nothing is sent if the message is not a question, or if its sender no longer exists.
+        Nothing is delivered if the message is not a question, or if the question was withdrawn.
 
         Args:
             question: A message that :meth:`Turn.receive` returned.
@@ -400,12 +450,15 @@ class Turn(Generic[S]):
     def _messages(self) -> Messages:
         """Return the messages that the next save consumes and sends."""
         return Messages(
-            self._questions.settle(self._step.consumed), list(self._sent), dict(self._created)
+            self._questions.settle(self._step.consumed),
+            list(self._sent),
+            dict(self._created),
+            withdraw=list(self._withdrawn),
         )
 
     def _forget(self) -> None:
         """Clear the messages and questions after a save."""
-        self._sent, self._created = [], {}
+        self._sent, self._created, self._withdrawn = [], {}, []
         self._questions.close()
         self._stream.saved()
 

@@ -371,6 +371,7 @@ class DueRunner(Runner[S]):
         turn._stream.drops_if_full = True
         if woke and self._wake is not None:
             self._handled = self._wake
+            self._clock.observe(self._wake, -math.inf)  # a later message can precede the estimate
         pending = turn._wake if turn._wake is not None and turn._wake > self._handled else None
         own._next_wake = lambda: pending if turn._wake == pending else None
         return turn

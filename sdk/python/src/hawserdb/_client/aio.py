@@ -447,6 +447,8 @@ class AsyncTurn(Generic[S]):
         self.sync = turn
         self.agent = AsyncOwned(turn.agent)
         self.send = turn.send
+        self.send_question = turn.send_question
+        self.withdraw_question = turn.withdraw_question
         self.answer = turn.answer
         self.now = turn.now
         self.progress = turn.progress
