@@ -7,12 +7,13 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
-import { HawserError } from "./base/errors.js";
+import { HawserError, invalid } from "./base/errors.js";
 import { findProgram, installAdvice } from "./base/program.js";
 import { Hawser } from "./client/client.js";
 
 const httpOffset = 60; // offset of the HTTP port from the port for Go clients
 const step = 10; // offset between the ports of two nodes
+const idleWait = 60_000; // ms for which a node waits for the workers
 
 /** A client of a test cluster, which runs until `stop`. */
 export class Server extends Hawser {
@@ -40,14 +41,50 @@ export class Server extends Hawser {
     // The nodes are named n1, n2 and so on. Their addresses arrive by gossip, so they may still be empty.
     process.kill(this.pids[Number(leader?.name.slice(1)) - 1] as number, "SIGKILL");
   }
+
+  /** Returns the time of the test clock, in ms since 1970. */
+  now(): Promise<number> {
+    return this.#advance({ by_ms: 0 });
+  }
+
+  /**
+   * Moves the test clock forward by `ms`. The workers of `serve` handle each wake time on the way at its own time, and
+   * are idle afterwards. It throws `refused` if an agent has no worker, or if the workers are still busy after a minute.
+   */
+  async advance(ms: number): Promise<void> {
+    await this.#advance({ by_ms: wholeMs(ms), await_workers: true });
+  }
+
+  /** Waits until the workers of `serve` are idle. It needs a test clock, and throws as `advance` does. */
+  untilIdle(): Promise<void> {
+    return this.advance(0);
+  }
+
+  /** Moves the test clock forward by `ms` at once, without waiting for workers, as in an outage. */
+  async jump(ms: number): Promise<void> {
+    await this.#advance({ by_ms: wholeMs(ms) });
+  }
+
+  async #advance(request: { by_ms: number; await_workers?: true }): Promise<number> {
+    const call = { query: { namespace: undefined }, body: JSON.stringify(request), wait: idleWait };
+    const answer = await this.call("POST", "clock/advance", call);
+    const { time_ms } = answer.json() as { time_ms: number };
+    this.clock.observe(time_ms, Number.NEGATIVE_INFINITY);
+    return time_ms;
+  }
+}
+
+function wholeMs(ms: number): number {
+  if (Number.isFinite(ms) && ms >= 0) return Math.ceil(ms);
+  throw invalid(`the duration must be a finite number of ms that is not negative, not ${ms}`);
 }
 
 /**
  * Starts a cluster on free local ports, with the `hawser` binary from `$HAWSER_BINARY`, the npm
- * package for this platform, or `PATH`.
+ * package for this platform, or `PATH`. With `testClock`, the test can advance the time; that requires one node.
  */
-export async function startServer(options: { nodes?: number } = {}): Promise<Server> {
-  return startCluster(options.nodes ?? 1, []);
+export async function startServer(options: { nodes?: number; testClock?: boolean } = {}): Promise<Server> {
+  return startCluster(options.nodes ?? 1, options.testClock ? ["--test-clock"] : []);
 }
 
 /** @internal Starts a cluster as `startServer` does, with further flags of `hawser dev`. */

@@ -1,17 +1,19 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tests of durable workflows, with real workers and a clock that skips their waits."""
+"""Tests of workflows and served agents, with real workers and a clock that skips their waits."""
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import itertools
 import json
 import math
 import threading
 import types
-from typing import NamedTuple, TypeVar, cast
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple, TypeVar, cast
 
 from .._base.errors import Invalid
 from .._base.monotonic import now
@@ -23,6 +25,7 @@ from ..durable._driver.branch_labels import ambiguity_listeners
 from ..durable._journal.journal import PREFIX, WORKFLOW, wake_of
 from ..durable.handle import AsyncRunHandle, RunHandle
 from ..durable.workflow import AnyWorkflow, WorkflowFunction
+from ._served import ServedWorker, await_workers
 from ._worker import KitWorker
 
 R = TypeVar("R")
@@ -51,6 +54,7 @@ class Kit(Hawser):
     def __init__(self) -> None:
         super().__init__()
         self._workers: list[KitWorker] = []
+        self._served: list[ServedWorker] = []
         self._has_raised = False
         self._ambiguities: list[str] = []
         self._jump(0)
@@ -101,12 +105,35 @@ class Kit(Hawser):
             raise Invalid("a worker needs at least one workflow and one thread")
         self._workers.append(KitWorker(self, found, threads, replay_always=replay_always))
 
+    @contextlib.contextmanager
+    def serving(self, prefix: str, step: Callable[[Any], object], **options: Any) -> Iterator[None]:
+        """Serve agents on a thread of this process during a ``with`` block.
+
+        Inside the block, :meth:`testing.workflows.Kit.advance` and
+        :meth:`testing.workflows.Kit.until_idle` also wait for served agents.
+
+        Args:
+            prefix: The first segments of the agents' names.
+            step: The step. A coroutine function runs under :meth:`AsyncHawser.serve`.
+            **options: The options of :meth:`Hawser.serve`, such as ``start``, except ``stop``.
+
+        Yields:
+            Nothing. The worker stops at the end of the block.
+        """
+        worker = ServedWorker(self, prefix, step, options)
+        self._served.append(worker)
+        try:
+            yield
+        finally:
+            self._served.remove(worker)
+            worker.stop()
+
     def now(self) -> datetime.datetime:
         """Return the node's time, in UTC."""
         return datetime.datetime.fromtimestamp(self._clock.read(), datetime.UTC)
 
     def until_idle(self, *, timeout: float = TIMEOUT) -> None:
-        """Wait until every run of the workers has ended or is waiting.
+        """Wait until every run and served agent of the workers has ended or is waiting.
 
         A run may wait for a time, a limit, a message or a person.
         """
@@ -127,6 +154,9 @@ class Kit(Hawser):
                 "the duration must be seconds or a timedelta, finite and not negative, "
                 f"not {duration!r}"
             )
+        if self._served and not self._workers:
+            await_workers(self, seconds, deadline)
+            return
         due = self._settle(deadline)
         # Only the jumps count towards the duration, not the real time for which the workers run.
         while seconds > 0:
@@ -170,7 +200,8 @@ class Kit(Hawser):
             if idle:
                 next_wake = self._next_wake()
                 next_start = self._next_start() if idle.is_limited else math.inf
-                due = min(*idle.pauses, next_wake, next_start)
+                next_step = await_workers(self, 0, deadline) if self._served else math.inf
+                due = min(*idle.pauses, next_wake, next_start, next_step)
                 if self._idle_state() == idle and due > self._clock():
                     self._raise_difference()
                     return due
