@@ -30,7 +30,8 @@ const (
 	// WaitingQuestion is an agent that has asked a question, either as a durable run or with
 	// [LabelAsks].
 	WaitingQuestion WaitingKind = iota + 1
-	// WaitingMessage is a question sent to an agent that no process runs.
+	// WaitingMessage is a question sent to an unfinished agent that no process runs. A withdrawn question
+	// does not count.
 	WaitingMessage
 	// WaitingEffect is an effect that must not run twice and whose outcome is unknown.
 	WaitingEffect

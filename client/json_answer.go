@@ -48,7 +48,7 @@ func AskJSON[T any](ctx context.Context, from QuestionAsker, agent string, quest
 		if err != nil {
 			return none, err
 		}
-		value, err := decodeAnswer[T](answer)
+		value, err := DecodeAnswer[T](answer)
 		switch {
 		case err == nil:
 			return value, nil
@@ -74,7 +74,9 @@ func loggerOf(from QuestionAsker) *slog.Logger {
 
 func isManual(answer hawser.Message) bool { return answer.Labels[hawser.LabelManualAnswer] != "" }
 
-func decodeAnswer[T any](answer hawser.Message) (T, error) {
+// DecodeAnswer decodes an answer by the rules of [AskJSON], such as the answer to [EmitQuestion]. If the
+// answer is unusable, the error matches hawser.ErrInvalid. The question is closed then, so ask a new one.
+func DecodeAnswer[T any](answer hawser.Message) (T, error) {
 	var none T
 	value, err := DecodeJSON[T](answer.Payload)
 	if err == nil {

@@ -63,6 +63,8 @@ type emission struct {
 	// answers is set for an answer to a question, which is dropped if the recipient no longer
 	// exists.
 	answers bool
+	// question is the id of the question that the message asks, and withdraw that of the one that it withdraws.
+	question, withdraw string
 }
 
 // Consume removes the messages with the given numbers from the agent's inbox, atomically with the
@@ -95,9 +97,10 @@ func (o *saveOptions) emissions(namespace string) []*hawserv1.Emission {
 		if err != nil {
 			to = hawser.AgentID{Namespace: namespace, Name: e.agent} // keep the invalid name, so that wire.CheckEmissions reports it later
 		}
-		emissions = append(emissions, &hawserv1.Emission{
+		emissions = append(emissions, wire.GuardQuestion(&hawserv1.Emission{
 			Agent: wire.AgentToProto(to), Labels: wire.GuardMessageLabels(e.labels, e.tags), Payload: e.payload, Create: e.create, Tags: e.tags,
-		})
+			Question: e.question, Withdraw: e.withdraw,
+		}))
 	}
 	return emissions
 }

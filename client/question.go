@@ -37,8 +37,8 @@ const (
 )
 
 // Answer sends the answer to a question ([Client.Ask], [Questions.Ask]) atomically with a save.
-// Consume the question in the same save. If the message is not a question, or its sender no longer
-// exists, the save proceeds without sending an answer.
+// It also answers the question of [EmitQuestion]. Consume the question in the same save. If the message is
+// not a question, or the question was withdrawn, the save proceeds and the answer is dropped.
 func Answer(question hawser.Message, payload []byte, opts ...MessageOption) SaveOption {
 	asker, err := hawser.NewAgentID(question.Agent.Namespace, question.Labels[labelAnswerTo])
 	if err != nil || question.ID.IsZero() {
@@ -53,7 +53,8 @@ func Answer(question hawser.Message, payload []byte, opts ...MessageOption) Save
 	})
 }
 
-// Answers returns the id of the question that m answers, or the zero value if m is not an answer.
+// Answers returns the id of the question of Ask that m answers, or the zero value if m is no such answer.
+// For the question of [EmitQuestion], use hawser.Message.Answers.
 func Answers(m hawser.Message) hawser.MessageID {
 	id, err := hawser.ParseMessageID(m.Labels[labelAnswers])
 	if err != nil {
@@ -88,6 +89,8 @@ type Questions struct {
 	claim *Claim
 	// base is the version number of the agent's last save at the time of the first question.
 	base uint64
+	// isTemporary is set if the agent ends with its claim, so that no other owner continues a timeout.
+	isTemporary bool
 	// scanSem is a lock that is held while the inbox is scanned.
 	scanSem chan struct{}
 
@@ -120,6 +123,10 @@ func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().
 // wait without resending it. After the deadline of ctx, Ask reads the inbox once more, for up to 5 s,
 // so that it returns an answer that arrived in time. Each call asks its own question, even while an equal
 // one is in flight.
+//
+// If an earlier owner was still waiting for the same question, its deadline applies too, so Ask may time out
+// before ctx does. Once Ask has reported a timeout, the next call starts a new one. The agent's next save
+// withdraws the questions that have no answer.
 //
 // The error matches hawser.ErrNotFound if no process runs the recipient and it does not exist or
 // has finished, and hawser.ErrRefused if an operator has dropped the question. Other errors are
@@ -168,7 +175,15 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	}
 	err := q.claim.client().checkRecipient(ctx, m.to, m.create)
 	if err == nil {
+		if !q.isTemporary {
+			m.timeout.end, _ = ctx.Deadline()
+		}
 		err = q.claim.client().sendOnce(ctx, m, id.Session)
+	}
+	if m.timeout.isKept {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, m.timeout.end)
+		defer cancel()
 	}
 	if err == nil {
 		answer, err = q.wait(ctx, m, id)
@@ -181,6 +196,9 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 		if arrived, ok := q.readAnswer(ctx, id); ok {
 			answer, err = arrived, nil
 		}
+	}
+	if err != nil && m.timeout.isKept && !time.Now().Before(m.timeout.end) { // the context may have a cause of its own
+		q.claim.client().reportTimedOut(ctx, m, id)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -339,8 +357,8 @@ func (q *Questions) closeSessions() {
 func (c *Claim) client() *Client { return c.agent.client }
 
 // Ask sends a question to an agent, and waits for the answer until ctx ends. The agent answers with
-// [Answer], or with Turn.Answer of package agent. The answer is lost if this process dies. For
-// questions that survive a restart, see [Questions].
+// [Answer], or with Turn.Answer of package agent. The question is withdrawn when Ask returns, or if this
+// process dies. For questions that survive a restart, see [Questions].
 //
 // The errors are those of [Questions.Ask].
 func (c *Client) Ask(ctx context.Context, agent string, question []byte, opts ...MessageOption) (hawser.Message, error) {
@@ -351,6 +369,7 @@ func (c *Client) Ask(ctx context.Context, agent string, question []byte, opts ..
 	}
 	defer c.background(own.Release)
 	q := own.Questions()
+	q.isTemporary = true
 	defer q.closeSessions()
 	return q.Ask(ctx, agent, question, opts...)
 }

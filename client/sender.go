@@ -112,6 +112,8 @@ type outgoingMessage struct {
 	// from is the sending agent, if any, and fence is the token of its claim.
 	from  string
 	fence uint64
+	// timeout is set for a question. A send may shorten it.
+	timeout questionTimeout
 }
 
 // message validates a message with these options.
@@ -142,6 +144,7 @@ func (m *outgoingMessage) request(id hawser.MessageID, generation uint64) *hawse
 	return &hawserv1.SendRequest{
 		Agent: wire.AgentToProto(m.to), Session: id.Session[:], Sequence: id.Sequence, Payload: m.payload, Generation: generation,
 		Labels: wire.GuardMessageLabels(m.labels, m.tags), From: m.from, Fence: m.fence, Create: m.create, Tags: m.tags,
+		Timeout: m.timeout.proto(),
 	}
 }
 
@@ -289,6 +292,7 @@ func (c *Client) sendMessage(
 	if err != nil {
 		return hawser.Message{}, err
 	}
+	m.timeout.shorten(resp.GetTimeout())
 	return hawser.Message{
 		Agent: m.to, Number: resp.GetNumber(), ID: id, Instance: c.cfg.Instance,
 		SentAt: resp.GetSentAt().AsTime(), Revision: hawser.Revision(resp.GetHeader().GetRevision()),

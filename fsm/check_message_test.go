@@ -33,11 +33,11 @@ func (x *messageChecker) value(key, value []byte) error {
 		namespace, _, isSession := bytes.Cut(key[1:], []byte{0})
 		if isSession {
 			var instance string
-			var ended, evicted, asks bool
+			var ended, evicted, asks, isTimed bool
 			f := table.Decoder(value)
 			f.Format()
 			f.String(&instance)
-			table.Flags(&f, &ended, &evicted, &asks)
+			table.Flags(&f, &ended, &evicted, &asks, &isTimed)
 			if !evicted {
 				x.sessions[string(namespace)]++
 			}
@@ -71,6 +71,7 @@ func (k *checker) checkMessages() {
 		size := 0
 		for _, m := range in.Messages {
 			size += len(m.Payload)
+			delete(m.Labels, hawser.LabelWithdrawn) // it is not stored
 			for key, value := range m.Labels {
 				size += len(key) + len(value)
 			}

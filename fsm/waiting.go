@@ -24,8 +24,8 @@ const (
 	// waitingEach limits how many [hawser.Waiting] items of each kind are listed for one agent.
 	waitingEach = 10
 	// When searching for messages that expect an answer, View.Waiting reads at most inboxMessages
-	// messages and inboxBytes bytes per inbox. It ends a page once it has read allMessages messages
-	// in total.
+	// messages and inboxBytes bytes per inbox, beside withdrawn questions. It ends a page once it has
+	// read allMessages messages in total.
 	inboxMessages, inboxBytes, allMessages = 1000, 1 << 20, 10_000
 )
 
@@ -250,18 +250,15 @@ func (w *waitingScanner) quarantine(id hawser.AgentID) ([]hawser.Waiting, error)
 	return []hawser.Waiting{{Kind: hawser.WaitingQuarantine, Agent: id, Since: version.CreatedAt, Instance: version.Instance}}, nil
 }
 
-// inboxQuestions returns the inbox messages that expect an answer. The caller has checked that the agent
+// inboxQuestions returns the inbox messages whose answer somebody awaits. The caller has checked that the agent
 // has no owner.
 func (w *waitingScanner) inboxQuestions(id hawser.AgentID) (found []hawser.Waiting, err error) {
 	if hasQuestion, err := w.hasQuestion(id); err != nil || !hasQuestion {
 		return nil, err
 	}
-	page, err := w.inboxes.List(id, 0, inboxMessages, inboxBytes)
-	w.messages -= len(page.Messages)
-	for _, m := range page.Messages {
-		if m.Labels[hawser.LabelAnswerTo] == "" || len(found) == waitingEach {
-			continue
-		}
+	open, err := w.inboxes.OpenQuestions(id, waitingEach, inboxMessages, inboxBytes)
+	w.messages -= open.Read
+	for _, m := range open.Messages {
 		found = append(found, hawser.Waiting{
 			Kind: hawser.WaitingMessage, Agent: id, Number: m.Number, Since: m.SentAt, Text: alert.Excerpt(m.Payload), Instance: m.Labels[hawser.LabelAnswerTo],
 		})

@@ -48,11 +48,28 @@ type savePart struct {
 }
 
 type sendPart struct {
-	Agent  string            `json:"agent" required:"true" exact:"true"`
-	Labels map[string]string `json:"labels,omitempty"`
-	Create bool              `json:"create,omitempty" doc:"create a missing recipient with an empty first version"`
-	Tags   []string          `json:"tags,omitempty" doc:"with create: the tags of the new agent. An existing agent keeps its tags. Needs feature level 11"`
+	Agent    string            `json:"agent" required:"true" exact:"true"`
+	Labels   map[string]string `json:"labels,omitempty"`
+	Create   bool              `json:"create,omitempty" doc:"create a missing recipient with an empty first version"`
+	Tags     []string          `json:"tags,omitempty" doc:"with create: the tags of the new agent. An existing agent keeps its tags. Needs feature level 11"`
+	Question string            `json:"question,omitempty" doc:"makes the message a question with this id, 32 random lower-case hex digits. The answer is an ordinary message with the id in the label hawser.in-reply-to. Needs feature level 11"`
+	Withdraw string            `json:"withdraw,omitempty" doc:"send nothing, but withdraw the question with this id from agent; allows no other field. Needs feature level 11"`
 	jsonview.Payload
+}
+
+func (m *sendPart) option() (client.SaveOption, error) {
+	message, err := messageOptions(m.Labels, m.Create, m.Tags)
+	switch {
+	case err != nil:
+		return nil, err
+	case m.Withdraw != "" && (m.Question != "" || len(m.Labels) > 0 || m.Create || len(m.Data()) > 0):
+		return nil, invalid("withdraw", "a withdrawal has no other field than agent")
+	case m.Withdraw != "":
+		return client.WithdrawQuestion(m.Agent, m.Withdraw), nil
+	case m.Question != "":
+		return client.EmitQuestion(m.Agent, m.Question, m.Data(), message...), nil
+	}
+	return client.Emit(m.Agent, m.Data(), message...), nil
 }
 
 type effectPart struct {
@@ -250,11 +267,11 @@ func (p *savePart) options(s *Server, in *saveAllRequest, a *client.Agent) ([]cl
 		options = append(options, client.DerivedFrom(hawser.VersionRef{Agent: id, Number: from.Version}))
 	}
 	for _, m := range p.Send {
-		message, err := messageOptions(m.Labels, m.Create, m.Tags)
+		message, err := m.option()
 		if err != nil {
 			return nil, err
 		}
-		options = append(options, client.Emit(m.Agent, m.Data(), message...))
+		options = append(options, message)
 	}
 	for _, e := range p.Effects {
 		if e.Failed != "" {

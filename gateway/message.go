@@ -6,7 +6,10 @@ package gateway
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -22,6 +25,8 @@ type sendRequest struct {
 	Create   bool           `query:"create" doc:"create a missing recipient with an empty first version"`
 	Check    bool           `query:"check" doc:"send nothing, but check a question that was sent with the same request: message_gone means send it again, and refused that it will get no answer"`
 	Fence    jsonview.Fence `header:"Asker-Fence" doc:"for a question: the fence of the agent in the label hawser.answer-to"`
+	Timeout  uint64         `header:"Asker-Timeout" doc:"for a question: the milliseconds that the asker would wait; the response has the time that is left. Ignored below feature level 11"`
+	TimedOut bool           `header:"Asker-Timed-Out" doc:"true, with check: the asker reports that its timeout has ended, so that the next send starts a new one"`
 	Attempt  uint64         `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
 	Instance string         `header:"Hawser-Instance" doc:"name of the sending process"`
 	Labels   labels         `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
@@ -30,9 +35,10 @@ type sendRequest struct {
 }
 
 type sentAnswer struct {
-	Number uint64    `json:"number" doc:"the message's number in the inbox"`
-	ID     string    `json:"id"`
-	SentAt time.Time `json:"sent_at"`
+	Number  uint64    `json:"number" doc:"the message's number in the inbox"`
+	ID      string    `json:"id"`
+	SentAt  time.Time `json:"sent_at"`
+	Timeout *int64    `json:"timeout_ms,omitempty" doc:"what is left of Asker-Timeout, which is less if an earlier owner of the asker has begun to wait"`
 }
 
 func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error) {
@@ -67,15 +73,21 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 		// After request_expired, the Python and TypeScript clients would send the message again in a new session.
 		return nil, &hawser.Error{Code: hawser.CodeOutcomeUnknown, Reason: hawser.ReasonSessionEvicted, Msg: err.Error()}
 	}
-	return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
+	return &sentAnswer{Number: m.Number, ID: m.ID.String(), SentAt: m.SentAt.UTC()}, err
 }
+
+// maxAskerTimeout is the longest time.Duration, in milliseconds.
+const maxAskerTimeout = math.MaxInt64 / uint64(time.Millisecond)
 
 // ask sends or checks a question under the claim of its asker.
 func (s *Server) ask(ctx context.Context, in *sendRequest) (*sentAnswer, error) {
 	id := hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}
 	req := &hawserv1.SendRequest{
 		Agent: wire.AgentToProto(in.id), Session: id.Session[:], Sequence: id.Sequence, Labels: in.Labels, Payload: in.Payload,
-		From: in.Labels[hawser.LabelAnswerTo], Fence: uint64(in.Fence), Create: in.Create, Tags: in.Tags, Check: in.Check,
+		From: in.Labels[hawser.LabelAnswerTo], Fence: uint64(in.Fence), Create: in.Create, Tags: in.Tags, Check: in.Check, TimedOut: in.TimedOut,
+	}
+	if in.Timeout > 0 {
+		req.Timeout = durationpb.New(time.Duration(min(in.Timeout, maxAskerTimeout)) * time.Millisecond)
 	}
 	if in.Check {
 		_, err := callNode(ctx, s.messages.Send, req)
@@ -88,7 +100,11 @@ func (s *Server) ask(ctx context.Context, in *sendRequest) (*sentAnswer, error) 
 		}
 		resp, err := callNode(ctx, s.messages.Send, req)
 		if isRetry || !errors.Is(err, hawser.ErrRequestExpired) { // the closed session may have just been removed
-			return &sentAnswer{resp.GetNumber(), id.String(), resp.GetSentAt().AsTime()}, err
+			sent := &sentAnswer{Number: resp.GetNumber(), ID: id.String(), SentAt: resp.GetSentAt().AsTime()}
+			if left := resp.GetTimeout(); left != nil {
+				sent.Timeout = new(left.AsDuration().Milliseconds())
+			}
+			return sent, err
 		}
 	}
 }

@@ -41,6 +41,8 @@ type Session struct {
 	Agent            string
 	Number, Revision uint64
 	Sent             int64
+	// TimeoutEnd is the time at which the asker of the session's question stops waiting, or 0.
+	TimeoutEnd int64
 }
 
 // Journal is a journal of effects; its Effect items follow it. A journal appears after the journal

@@ -41,7 +41,8 @@ func (m *Message) fields(f *fields) {
 func (s *Session) fields(f *fields) {
 	f.names(&s.Namespace)
 	f.Raw(s.ID[:])
-	f.flags(&s.Ended)
+	isTimed := s.TimeoutEnd != 0
+	f.flags(&s.Ended, &isTimed)
 	f.String(&s.Instance, &s.Owner)
 	f.Int63(&s.Deadline, &s.Touched)
 	f.counters(&s.Sequence)
@@ -49,6 +50,10 @@ func (s *Session) fields(f *fields) {
 	f.optionalNames(&s.Agent)
 	f.counters(&s.Number, &s.Revision)
 	f.Int63(&s.Sent)
+	if isTimed {
+		f.Int63(&s.TimeoutEnd)
+		f.check(s.TimeoutEnd != 0, "its timeout has no end")
+	}
 	f.check(!s.ID.IsZero(), "it has no id")
 }
 

@@ -12,13 +12,13 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/stepping"
-	"github.com/hawserdb/hawser/internal/app/unowned"
 )
 
 // Ask sends a question to another agent and waits for the answer until ctx ends. The question is
 // sent only once: if this process or the next owner repeats the step, Ask waits for the same
-// answer. The state is saved immediately after a step that asks. An answer that arrives after the
-// step has moved on is dropped.
+// answer, and until the same deadline. After Ask has reported a timeout, the next call starts a new one.
+// The state is saved immediately after a step that asks. That save withdraws a question without an answer.
+// For a long wait, use [Turn.SendQuestion].
 //
 // If the other agent does not exist, the error matches hawser.ErrNotFound. A step that returns that
 // error, or the error of ctx, is retried ([Config].IsTransient).
@@ -75,8 +75,8 @@ func (t *Turn[S]) beginAnswerWait() (end func(), err error) {
 	}, nil
 }
 
-// Answer answers a question that [Turn.Message] returned. The answer is sent with the next save. No
-// answer is sent if the message is not a question or if the asker no longer exists.
+// Answer answers a question that [Turn.Message] returned. The answer is sent with the next save. The
+// answer is dropped if the message is not a question, or if the question was withdrawn.
 func (t *Turn[S]) Answer(question hawser.Message, payload []byte, opts ...client.MessageOption) {
 	t.load = t.load.add(load{emitted: 1, bytes: len(payload)})
 	t.opts = append(t.opts, client.Answer(question, slices.Clone(payload), opts...))
@@ -144,26 +144,4 @@ func (t *Turn[S]) endAsking() {
 	if a.waiting--; a.waiting == 0 {
 		t.ownership.tracker.resume()
 	}
-}
-
-// Answer answers a question in the inbox of an agent that no process runs, such as an agent that
-// represents a person. It saves the agent's state again, together with the answer. The error
-// matches hawser.ErrBusy if the agent has an owner, and hawser.ErrNotFound if the question does not
-// exist. The answer has the label hawser.LabelManualAnswer.
-func Answer(ctx context.Context, c *client.Client, name string, number uint64, payload []byte) error {
-	a := c.Agent(name)
-	return unowned.Edit(ctx, a, func(cp client.Checkpoint, save unowned.Save) error {
-		for m, err := range a.Messages(ctx) {
-			if err != nil {
-				return err
-			}
-			if m.Number != number || m.Labels[hawser.LabelAnswerTo] == "" {
-				continue
-			}
-			_, err := save(ctx, cp.State, client.Consume(number), client.Answer(m, payload, client.Label(hawser.LabelManualAnswer, "true")),
-				client.Labels(cp.Version.Labels), client.ContentType(cp.Version.ContentType), client.Schema(cp.Version.Schema))
-			return err
-		}
-		return hawser.Errorf(hawser.CodeNotFound, "answer", name, "message %d is not in the inbox or is not a question", number)
-	})
 }

@@ -23,6 +23,16 @@ func (t *Turn[S]) SendJSON(to string, value any, opts ...client.MessageOption) e
 	return err
 }
 
+// SendQuestionJSON is like [Turn.SendQuestion], and encodes value as JSON. The error matches
+// hawser.ErrInvalid if value cannot be encoded, or would lose data.
+func (t *Turn[S]) SendQuestionJSON(to string, value any, opts ...client.MessageOption) (id string, err error) {
+	data, err := payload.Encode("ask", to, value)
+	if err != nil {
+		return "", err
+	}
+	return t.SendQuestion(to, data, opts...), nil
+}
+
 // AnswerJSON is like [Turn.Answer], and encodes value as JSON, as [client.AskJSON] expects. The error
 // matches hawser.ErrInvalid if value cannot be encoded, or would lose data.
 func (t *Turn[S]) AnswerJSON(question hawser.Message, value any, opts ...client.MessageOption) error {

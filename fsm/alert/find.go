@@ -165,20 +165,19 @@ func (f *finder) crashing(head *table.VersionRecord, _ *claim.Holder) error {
 	return nil
 }
 
-// messages finds the questions in the inbox of an agent without an owner. A signal that is already
+// messages finds the open questions in the inbox of an agent without an owner. A signal that is already
 // open stays open while the agent has an owner, because a person claims the agent in order to
 // answer.
 func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 	if owner != nil && f.open(Message) == nil {
 		return nil
 	}
-	page, err := inbox.Inboxes{Tx: f.claims.Tx}.List(f.id, 0, inboxMessages, inboxBytes)
-	for _, m := range page.Messages {
+	open, err := inbox.Inboxes{Tx: f.claims.Tx}.OpenQuestions(f.id, inboxMessages, inboxMessages, inboxBytes)
+	if len(open.Messages) > 0 || open.Withdrawn > 0 {
+		f.recheckAt(f.now.Add(Poll)) // the leader is not notified when a question is withdrawn, or opened again
+	}
+	for _, m := range open.Messages {
 		asker := m.Labels[hawser.LabelAnswerTo]
-		if asker == "" {
-			continue
-		}
-		f.recheckAt(f.now.Add(Poll))
 		if owner == nil || slices.ContainsFunc(f.Open, func(s Signal) bool { return s.Kind == Message && s.Number == m.Number }) {
 			f.add(Message, m.Number, strings.TrimSuffix(asker+" asks: "+FirstLine(m.Payload), ": "))
 		}

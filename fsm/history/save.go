@@ -209,9 +209,10 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal := s.Restored.check(a); refusal != nil {
 		return c.Refuse(refusal)
 	}
+	var emit []inbox.Emission
 	refusal, err := s.checkLease(c, a)
 	if err == nil && refusal == nil {
-		refusal, err = c.Inboxes.CheckMove(s.Agent, s.Consume, s.Emit)
+		emit, refusal, err = c.Inboxes.CheckMove(s.Agent, s.Consume, s.Emit)
 	}
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
@@ -224,7 +225,7 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
-	res, err = s.store(c, a, content)
+	res, err = s.store(c, a, content, emit)
 	if err != nil || res.Err != nil {
 		return res, err
 	}
@@ -262,8 +263,8 @@ func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, 
 }
 
 // store creates the version of a save that passed its checks, unless the delta or the quota does
-// not allow it.
-func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result, error) {
+// not allow it. emit is the result of [inbox.Inboxes.CheckMove].
+func (s *Save) store(c Histories, a *table.Agent, content Stored, emit []inbox.Emission) (table.Result, error) {
 	var missing []recipient
 	if wanted := s.recipientsToCreate(); len(wanted) > 0 {
 		var refusal, err error
@@ -283,7 +284,7 @@ func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result,
 		err = c.createEmpty(missing, s.Instance)
 	}
 	if err == nil {
-		err = c.Inboxes.Move(s.Agent, s.Consume, s.Emit, rec)
+		err = c.Inboxes.Move(s.Agent, s.Consume, emit, rec)
 	}
 	return res, err
 }
@@ -457,9 +458,6 @@ func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
 	}
 }
 
-// labelArchive is the label of a save that restores one agent from an archive.
-const labelArchive = "hawser.archive"
-
 // AddVersion makes rec the head of agent a, and fills in the fields that depend on its position in
 // the chain. rec must already hold a reference to its content. If forced is true, AddVersion ends
 // any existing claim.
@@ -506,7 +504,7 @@ func (c Histories) addVersion(a *table.Agent, rec *table.VersionRecord, forced, 
 	if err := c.Account(a); err != nil { // update the namespace's usage now, for the next command's quota check
 		return table.Result{}, err
 	}
-	if rec.Kind == hawser.RequestSave && rec.Labels[labelArchive] != "" {
+	if rec.Kind == hawser.RequestSave && rec.Labels[table.LabelArchive] != "" {
 		if err := stream.MarkLost(c.Tx, a); err != nil {
 			return table.Result{}, err
 		}

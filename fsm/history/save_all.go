@@ -147,7 +147,7 @@ func (s *SaveAll) execute(c Histories, agents []*table.Agent, results []table.Re
 		return c.RefuseOr(refusal, err)
 	}
 	for i, save := range s.Saves {
-		res, err := save.store(c, agents[i], contents[i])
+		res, err := save.store(c, agents[i], contents[i], nil)
 		if err != nil || res.Err != nil {
 			return table.Result{}, table.OrDamaged(err, "save of agent "+save.Agent.String())
 		}

@@ -113,7 +113,7 @@ func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	}
 	return yield(&snapshot.Session{
 		Namespace: ref.Namespace, ID: ref.Session, Instance: s.instance, Owner: s.owner, Deadline: s.deadline, Touched: s.touched, Ended: s.ended,
-		Sequence: s.sequence, Digest: s.digest, Agent: s.agent, Number: s.number, Revision: s.revision, Sent: s.sent,
+		Sequence: s.sequence, Digest: s.digest, Agent: s.agent, Number: s.number, Revision: s.revision, Sent: s.sent, TimeoutEnd: s.timeoutEnd,
 	})
 }
 
@@ -245,6 +245,9 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 		sequence: item.Sequence, digest: item.Digest, agent: item.Agent, number: item.Number, revision: item.Revision, sent: item.Sent,
 	}
 	s.evicted = c.State.Level >= table.Level8 && item.Deadline == evictedDeadline
+	if c.State.Level >= table.Level11 {
+		s.timeoutEnd = item.TimeoutEnd
+	}
 	limit := uint64(maxSessions)
 	if s.inOwnerPool {
 		limit *= 2 // the owner may have reached both limits: the namespace's limit before level 3, and its own limit afterwards

@@ -20,6 +20,7 @@ func FuzzStored(f *testing.F) {
 	}))
 	f.Add(table.Encode(nil, &sessionRecord{
 		instance: "i", deadline: 1e18, touched: 1e18 + 1, ended: true, sequence: 300, digest: hawser.Hash{1}, agent: "a", number: 301, revision: 302, sent: 1e18,
+		timeoutEnd: 1e18 + 2, timeoutFence: 303,
 	}))
 	f.Add(table.Encode(nil, &countRecord{300}))
 	f.Fuzz(func(t *testing.T, data []byte) {

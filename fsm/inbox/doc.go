@@ -12,6 +12,9 @@
 // rollback restores their inboxes (rewind.go). A question is delivered again if a delete or such a
 // rollback has removed both it and its answer (question.go).
 //
+// From [table.Level11] on, a save can send a question (nonblocking.go), the asker's history decides whether
+// a question is withdrawn (withdrawal.go), and a question's session keeps its timeout (wait.go).
+//
 // Messages of a deleted agent remain until [Inboxes.Reclaim] has removed them, a few at a time. The
 // package has no clock except the time of log entries. The leader lists expired sessions
 // ([Inboxes.ExpiredSessions]) and proposes [ExpireSessions].

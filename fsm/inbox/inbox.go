@@ -73,8 +73,8 @@ type messageRecord struct {
 	sent     int64
 	revision uint64
 	// from and version are the name and version number of the agent that sent the message. id is
-	// the message's ID in the sender's session. A message that a save emits has no id. A message
-	// that an agent sends between two saves has all three fields.
+	// the message's ID in the sender's session. A message that a save emits has no id, unless it
+	// is a question. A message that an agent sends between two saves has all three fields.
 	from     string
 	version  uint64
 	id       hawser.MessageID
@@ -83,8 +83,14 @@ type messageRecord struct {
 	payload  []byte
 }
 
-// size returns the size of the labels and payload.
-func (m *messageRecord) size() uint64 { return messageSize(m.labels, m.payload) }
+// size returns the size of the labels and payload. A withdrawal does not change it.
+func (m *messageRecord) size() uint64 {
+	size := messageSize(m.labels, m.payload)
+	if version, ok := m.labels[labelWithdrawnIn]; ok && m.isNonblocking() {
+		size -= uint64(len(labelWithdrawnIn) + len(version))
+	}
+	return size
+}
 
 func messageSize(labels map[string]string, payload []byte) uint64 {
 	n := len(payload)

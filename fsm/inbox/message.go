@@ -6,6 +6,7 @@ package inbox
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
@@ -27,6 +28,11 @@ type SendMessage struct {
 	// claim.
 	From  string
 	Fence uint64
+	// Timeout is how long the asker of a question would wait, in nanoseconds. Result.Wait is then the time
+	// that it has left. With TimedOut, nothing is sent, and the asker reports that its timeout has ended. Both
+	// fields need [table.Level11].
+	Timeout  int64
+	TimedOut bool
 }
 
 // Emission is a message that a save sends.
@@ -54,6 +60,11 @@ func (s *SendMessage) Fields(f *table.Fields) {
 	if f.More(s.FieldLevel() != 0) {
 		f.String(&s.From)
 		f.Uint(&s.Fence)
+		if f.More(s.isTimed()) {
+			f.Int63(&s.Timeout)
+			f.Bool(&s.TimedOut)
+			f.Check(s.isTimed())
+		}
 		f.Check(s.FieldLevel() != 0)
 	}
 }
@@ -65,11 +76,16 @@ func (s *SendMessage) Traits() table.Traits {
 
 // FieldLevel returns the feature level of the newest field that is set.
 func (s *SendMessage) FieldLevel() uint32 {
-	if s.From == "" && s.Fence == 0 {
+	switch {
+	case s.isTimed():
+		return table.Level11
+	case s.From == "" && s.Fence == 0:
 		return 0
 	}
 	return table.Level2
 }
+
+func (s *SendMessage) isTimed() bool { return s.Timeout != 0 || s.TimedOut }
 
 // sender is the agent that sends the message.
 func (s *SendMessage) sender() hawser.AgentID {
@@ -89,6 +105,8 @@ func (s *SendMessage) check() error {
 		return table.Invalid("send", "the message has no session or no sequence number")
 	case s.FieldLevel() != 0 && !table.ValidAgent(s.sender()):
 		return table.Invalid("send", "invalid name of the sending agent")
+	case s.isTimed() && !s.isQuestion():
+		return table.Invalid("send", "only a question has a timeout")
 	}
 	return checkMessage("send", s.Agent, s.Labels, s.Payload)
 }
@@ -124,8 +142,14 @@ func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, 
 		return table.Result{}, err
 	}
 	digest := s.digest()
+	if s.TimedOut {
+		return c.endTimeout(s, session, digest)
+	}
 	if refusal, err := c.reconcile(s, session, digest); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
+	}
+	if err := c.resumeWait(s, session, digest); err != nil {
+		return table.Result{}, err
 	}
 	refuse := func(code hawser.Code, format string, args ...any) (table.Result, error) {
 		return c.Refuse(hawser.Errorf(code, "send", s.ID.Session.String(), format, args...))
@@ -167,6 +191,7 @@ func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, 
 	if err != nil {
 		return table.Result{}, err
 	}
+	c.startTimeout(s, session)
 	c.recordSent(s, session, digest, number)
 	return c.sent(s, session), nil
 }
@@ -195,7 +220,7 @@ func (c Inboxes) sentFrom(s *SendMessage) (version uint64, refusal, err error) {
 
 func (c Inboxes) sent(s *SendMessage, session *sessionRecord) table.Result {
 	res := c.Result()
-	res.Revision = hawser.Revision(session.revision)
+	res.Revision, res.Wait = hawser.Revision(session.revision), c.timeLeft(s, session)
 	res.Message = &hawser.Message{
 		Agent: s.Agent, Number: session.number, ID: s.ID, Instance: session.instance, SentAt: table.Unix(session.sent), Revision: res.Revision,
 	}
@@ -246,11 +271,22 @@ func CheckMoves(agent hawser.AgentID, consume []uint64, emit []Emission) error {
 }
 
 // CheckMove checks that an agent can consume and emit the given messages. It fails if a message was
-// already consumed, a recipient does not exist, or an inbox is full.
-func (c Inboxes) CheckMove(agent hawser.AgentID, consume []uint64, emit []Emission) (refusal, err error) {
+// already consumed, a recipient does not exist, an inbox is full, or a person answers a withdrawn question.
+// It returns the emissions for [Inboxes.Move].
+func (c Inboxes) CheckMove(agent hawser.AgentID, consume []uint64, emit []Emission) (routed []Emission, refusal, err error) {
 	if refusal, err = c.checkConsume(agent, consume); err != nil || refusal != nil {
-		return refusal, err
+		return nil, refusal, err
 	}
+	if routed, refusal, err = c.routeAnswers(agent, consume, emit); err != nil || refusal != nil {
+		return nil, refusal, err
+	}
+	delivered := slices.DeleteFunc(slices.Clone(routed), func(e Emission) bool { return c.isWithdrawal(&e) })
+	refusal, err = c.checkEmit(agent, consume, delivered)
+	return routed, refusal, err
+}
+
+// checkEmit checks that the recipients of a save exist, and have capacity for its messages.
+func (c Inboxes) checkEmit(agent hawser.AgentID, consume []uint64, emit []Emission) (refusal, err error) {
 	for i := range emit {
 		e := &emit[i]
 		var count, size uint64
@@ -295,7 +331,7 @@ func (c Inboxes) checkOwn(agent hawser.AgentID, consume []uint64, count, size ui
 }
 
 // Move removes the messages that a save consumes from the agent's inbox, and delivers the messages
-// that the save emits. rec is the version that the save creates.
+// that [Inboxes.CheckMove] has returned. rec is the version that the save creates.
 func (c Inboxes) Move(agent hawser.AgentID, consume []uint64, emit []Emission, rec *table.VersionRecord) error {
 	var token uint64
 	if rec.Epoch != 0 {
@@ -306,7 +342,14 @@ func (c Inboxes) Move(agent hawser.AgentID, consume []uint64, emit []Emission, r
 	}
 	for _, e := range emit {
 		m := &messageRecord{from: agent.Name, version: rec.Number, instance: rec.Instance, labels: e.Labels, payload: e.Payload}
-		if _, err := c.deliver(e.Agent, m); err != nil {
+		m.id = c.questionID(&e, agent, rec.Number)
+		var err error
+		if c.isWithdrawal(&e) {
+			err = c.withdraw(&e, agent, rec.Number)
+		} else {
+			_, err = c.deliver(e.Agent, m)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// A question is the only message of its session, and every retry of the asking step derives the same
+// A blocking question is the only message of its session, and every retry of the asking step derives the same
 // session. Normally the session shows whether the question was sent. After a delete or a rollback to a
 // cut it may be wrong, and the inboxes decide: the question counts as sent exactly if the recipient has
 // it, or the asker has its answer.
@@ -143,6 +143,9 @@ func (c Inboxes) reconcile(s *SendMessage, session *sessionRecord, digest hawser
 	if _, refusal, err := c.sentFrom(s); err != nil || refusal != nil {
 		return refusal, err
 	}
+	if session.ended { // the asker begins a new wait
+		session.timeoutEnd, session.timeoutFence = 0, 0
+	}
 	number, isFound, err := c.findQuestion(s)
 	if session.sequence, session.ended = 0, false; err == nil && isFound {
 		c.recordSent(s, session, digest, number)
@@ -172,15 +175,26 @@ func (c Inboxes) CheckQuestion(s *SendMessage) error {
 	case c.needsRenewal(session):
 		return hawser.Errorf(hawser.CodeMessageGone, "ask", s.Agent.String(), "the question's session is about to expire; send the question again to renew it")
 	case !isInDoubt:
-		return nil
+		return c.checkOpen(s, session.number)
 	}
-	switch _, isFound, err := c.findQuestion(s); {
-	case err != nil || isFound:
+	switch number, isFound, err := c.findQuestion(s); {
+	case err != nil:
 		return err
+	case isFound:
+		return c.checkOpen(s, number)
 	case session != nil && c.State.Level < table.Level7: // the session would suppress the question
 		return hawser.Errorf(hawser.CodeRefused, "ask", s.Agent.String(), "the question was deleted with the agent; ask again")
 	}
 	return hawser.Errorf(hawser.CodeMessageGone, "ask", s.Agent.String(), "the agent no longer has the question; send it again")
+}
+
+// checkOpen returns an error if the question with the given number counts as withdrawn, although its asker
+// still waits.
+func (c Inboxes) checkOpen(s *SendMessage, number uint64) error {
+	if m, err := c.givenUp(s, number); err != nil || m == nil {
+		return err
+	}
+	return hawser.Errorf(hawser.CodeMessageGone, "ask", s.Agent.String(), "the question was withdrawn; send it again to reopen it")
 }
 
 func droppedError(s *SendMessage) error {

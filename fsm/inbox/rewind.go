@@ -5,6 +5,7 @@ package inbox
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 )
@@ -17,6 +18,9 @@ type Rewind struct {
 	box       inboxRecord
 	returned  []numbered
 	withdrawn []uint64
+	// questions has the cut's copies of the members' non-blocking questions that are still pending. They
+	// replace those questions, which may have been marked since.
+	questions []numbered
 }
 
 // Returned counts the consumed messages that return to the inbox.
@@ -88,7 +92,7 @@ func (c Inboxes) PlanRewind(id hawser.AgentID, cut uint64, members map[string]bo
 	}
 	r.box.first, r.box.count, r.box.bytes = r.box.last+1, 0, 0
 	var copies []numbered
-	isMissing := map[uint64]bool{}
+	isMissing, isQuestion := map[uint64]bool{}, map[uint64]bool{}
 	if isWhole {
 		if err := c.scanKept(id, cut, func(m numbered) bool {
 			r.include(m)
@@ -102,7 +106,7 @@ func (c Inboxes) PlanRewind(id hawser.AgentID, cut uint64, members map[string]bo
 	err = c.scanPending(id, 0, func(m numbered) bool {
 		switch {
 		case isMissing[m.number]:
-			isMissing[m.number] = false
+			isMissing[m.number], isQuestion[m.number] = false, m.isNonblocking() && members[m.from]
 		case m.revision > cut && members[m.senderName()],
 			m.revision < cut && isWhole: // consumed before this cut, and returned by a rollback to another
 			r.withdrawn = append(r.withdrawn, m.number)
@@ -114,6 +118,8 @@ func (c Inboxes) PlanRewind(id hawser.AgentID, cut uint64, members map[string]bo
 	for _, m := range copies {
 		if isMissing[m.number] {
 			r.returned = append(r.returned, m)
+		} else if isQuestion[m.number] {
+			r.questions = append(r.questions, m)
 		}
 	}
 	return r, err
@@ -128,7 +134,7 @@ func (c Inboxes) Rewind(r *Rewind, mayEmit bool) {
 	for _, number := range r.withdrawn {
 		c.Drop(messageKey(r.id, number))
 	}
-	for _, m := range r.returned {
+	for _, m := range slices.Concat(r.returned, r.questions) {
 		c.PutListed(messageKey(r.id, m.number), m.value)
 	}
 	r.box.reset = c.State.Revision

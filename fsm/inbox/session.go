@@ -124,13 +124,22 @@ type sessionRecord struct {
 	// evicted is set if the session counts toward no limit; see [EvictSessions]. asks is set if its
 	// last message is a question. Both are stored from [table.Level8] on.
 	evicted, asks bool
+	// timeoutEnd is the time at which the asker of a question stops waiting, or 0. timeoutFence is the token
+	// of the claim that has started the timeout. Both are stored from [table.Level11] on.
+	timeoutEnd   int64
+	timeoutFence uint64
 }
 
 // Fields implements [table.Record].
 func (s *sessionRecord) Fields(f *table.Fields) {
 	f.Format()
 	f.String(&s.instance)
-	table.Flags(f, &s.ended, &s.evicted, &s.asks)
+	isTimed := s.timeoutEnd != 0
+	if table.Flags(f, &s.ended, &s.evicted, &s.asks, &isTimed); isTimed {
+		f.Int63(&s.timeoutEnd)
+		f.Uint(&s.timeoutFence)
+		f.Check(s.timeoutEnd != 0)
+	}
 	f.Raw(s.digest[:])
 	f.Int63(&s.deadline, &s.touched)
 	f.Uint(&s.sequence, &s.number, &s.revision)

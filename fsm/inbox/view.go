@@ -5,6 +5,7 @@ package inbox
 
 import (
 	"bytes"
+	"errors"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -25,7 +26,7 @@ type Page struct {
 
 // List returns the messages of an agent whose numbers are greater than after. It returns at most
 // limit messages and size bytes, but at least one message if there is any. An agent that does not
-// exist has no messages.
+// exist has no messages. A withdrawn question has [hawser.LabelWithdrawn].
 func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, error) {
 	if !table.ValidAgent(id) {
 		return Page{}, table.Invalid("inbox", "invalid agent name")
@@ -41,6 +42,7 @@ func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, e
 	if box.count == 0 || after >= box.last {
 		return in, nil
 	}
+	askers := c.askers(id.Namespace)
 	err = c.Scan(messageKey(id, max(box.first, after+1)), messageKey(id, box.last+1), func(key, value []byte) (bool, error) {
 		number, ok := messageNumber(key)
 		m, err := table.Parse[messageRecord](bytes.Clone(value))
@@ -51,10 +53,46 @@ func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, e
 			in.More = true
 			return false, nil
 		}
-		in.Messages = append(in.Messages, m.message(id, number))
-		return true, nil
+		message, err := askers.show(m, id, number)
+		in.Messages = append(in.Messages, message)
+		return true, err
 	})
 	return in, err
+}
+
+// OpenQuestions is the result of [Inboxes.OpenQuestions].
+type OpenQuestions struct {
+	Messages []hawser.Message
+	// Read counts the messages that were read, and Withdrawn the withdrawn questions among them.
+	Read, Withdrawn int
+}
+
+// OpenQuestions returns up to limit questions of an inbox that somebody awaits. A finished agent has none.
+// The search ends after the given number and size of messages. Withdrawn questions do not count, because
+// they would hide the later ones.
+func (c Inboxes) OpenQuestions(id hawser.AgentID, limit, messages, size int) (found OpenQuestions, err error) {
+	if box, _, err := c.storedInbox(id); err != nil || box.count == 0 {
+		return found, err
+	}
+	askers := c.askers(id.Namespace)
+	if recipient, err := askers.get(id.Name); err != nil || recipient.head != nil && recipient.head.HasFinished() {
+		return found, err
+	}
+	scanErr := c.scanPending(id, 0, func(m numbered) bool {
+		found.Read++
+		var reason string
+		if reason, err = askers.withdrawal(m.messageRecord); err != nil || reason != "" {
+			found.Withdrawn++
+			return err == nil
+		}
+		if m.labels[hawser.LabelAnswerTo] != "" {
+			m.payload = bytes.Clone(m.payload)
+			found.Messages = append(found.Messages, m.message(id, m.number))
+		}
+		size -= int(m.size())
+		return len(found.Messages) < limit && found.Read-found.Withdrawn < messages && size > 0
+	})
+	return found, errors.Join(err, scanErr)
 }
 
 // ExpiredSessions lists up to limit sessions that [ExpireSessions] would remove at cluster time

@@ -38,7 +38,7 @@ const (
 // agent is never finished, because the agent is meant to run from it. A cancelled run is not finished
 // until its cleanup has ended. level is the cluster's feature level.
 func IsFinished(v *table.VersionRecord, level uint32) bool {
-	return v.Labels["hawser.finished"] != "" && (v.Origin.IsZero() || v.Resumes != 0) && !needsCleanup(v.Labels, level)
+	return v.HasFinished() && !needsCleanup(v.Labels, level)
 }
 
 // rules holds the queue settings that an agent's labels specify.

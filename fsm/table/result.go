@@ -42,7 +42,7 @@ type Result struct {
 	// Due lists the claims that a queue.Claim command granted.
 	Due []DueClaim
 	// Admitted is set if the limit allows a queue.Admit. Wait is the time until the rate allows the
-	// start that the command has asked for.
+	// start that the command has asked for, or the time left for the answer to a question.
 	Admitted bool
 	Wait     time.Duration
 	// Scheduled lists the prefixes, with their namespaces, of the queues in which the command made

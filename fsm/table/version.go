@@ -56,6 +56,15 @@ type VersionRecord struct {
 	Resumes uint64
 }
 
+// LabelArchive is the label of a save that restores one agent from an archive.
+const LabelArchive = "hawser.archive"
+
+// HasFinished reports whether the version marks its agent as finished. The copy that a fork or the rollback
+// of one agent makes does not.
+func (c *VersionRecord) HasFinished() bool {
+	return c.Labels["hawser.finished"] != "" && (c.Origin.IsZero() || c.Resumes != 0)
+}
+
 // MaxCuts limits the cuts of a namespace, and therefore of a version. It is frozen at [Level1].
 const MaxCuts = 1_000
 

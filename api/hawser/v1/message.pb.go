@@ -12,6 +12,7 @@ package hawserv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -398,7 +399,12 @@ type SendRequest struct {
 	Check bool `protobuf:"varint,10,opt,name=check,proto3" json:"check,omitempty"`
 	// With create, the tags of the new agent. An existing agent keeps its tags. This requires feature
 	// level 11.
-	Tags          []string `protobuf:"bytes,11,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags []string `protobuf:"bytes,11,rep,name=tags,proto3" json:"tags,omitempty"`
+	// For a question: how long the asker would wait for the answer. The response has the time that is left,
+	// which is less if an earlier owner of the asker has begun to wait. Below feature level 11, it is ignored.
+	Timeout *durationpb.Duration `protobuf:"bytes,12,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// With check: the asker reports that its timeout has ended, so that the next send starts a new one.
+	TimedOut      bool `protobuf:"varint,13,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -510,6 +516,20 @@ func (x *SendRequest) GetTags() []string {
 	return nil
 }
 
+func (x *SendRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *SendRequest) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
+}
+
 type SendResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -517,7 +537,9 @@ type SendResponse struct {
 	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	SentAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
 	// Set if an earlier attempt sent the message.
-	Repeated      bool `protobuf:"varint,4,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	Repeated bool `protobuf:"varint,4,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	// What is left of the request's timeout. It is absent if the cluster does not keep that timeout.
+	Timeout       *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -578,6 +600,13 @@ func (x *SendResponse) GetRepeated() bool {
 		return x.Repeated
 	}
 	return false
+}
+
+func (x *SendResponse) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
 }
 
 type InboxRequest struct {
@@ -1188,7 +1217,7 @@ var File_hawser_v1_message_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x17hawser/v1/message.proto\x12\thawser.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xc0\x01\n" +
+	"\x17hawser/v1/message.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xc0\x01\n" +
 	"\x12OpenSessionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -1214,7 +1243,7 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\x13EndSessionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05ended\x18\x02 \x01(\x04R\x05ended\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\x88\x03\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xda\x03\n" +
 	"\vSendRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -1229,15 +1258,18 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\x06create\x18\t \x01(\bR\x06create\x12\x14\n" +
 	"\x05check\x18\n" +
 	" \x01(\bR\x05check\x12\x12\n" +
-	"\x04tags\x18\v \x03(\tR\x04tags\x1a9\n" +
+	"\x04tags\x18\v \x03(\tR\x04tags\x123\n" +
+	"\atimeout\x18\f \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1b\n" +
+	"\ttimed_out\x18\r \x01(\bR\btimedOut\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x01\n" +
 	"\fSendResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x123\n" +
 	"\asent_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06sentAt\x12\x1a\n" +
-	"\brepeated\x18\x04 \x01(\bR\brepeated\"x\n" +
+	"\brepeated\x18\x04 \x01(\bR\brepeated\x123\n" +
+	"\atimeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"x\n" +
 	"\fInboxRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12*\n" +
@@ -1330,8 +1362,9 @@ var file_hawser_v1_message_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 	(*Header)(nil),                // 19: hawser.v1.Header
 	(*Agent)(nil),                 // 20: hawser.v1.Agent
-	(*ReadOptions)(nil),           // 21: hawser.v1.ReadOptions
-	(*Message)(nil),               // 22: hawser.v1.Message
+	(*durationpb.Duration)(nil),   // 21: google.protobuf.Duration
+	(*ReadOptions)(nil),           // 22: hawser.v1.ReadOptions
+	(*Message)(nil),               // 23: hawser.v1.Message
 }
 var file_hawser_v1_message_proto_depIdxs = []int32{
 	18, // 0: hawser.v1.OpenSessionRequest.deadline:type_name -> google.protobuf.Timestamp
@@ -1340,43 +1373,45 @@ var file_hawser_v1_message_proto_depIdxs = []int32{
 	19, // 3: hawser.v1.EndSessionsResponse.header:type_name -> hawser.v1.Header
 	20, // 4: hawser.v1.SendRequest.agent:type_name -> hawser.v1.Agent
 	17, // 5: hawser.v1.SendRequest.labels:type_name -> hawser.v1.SendRequest.LabelsEntry
-	19, // 6: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
-	18, // 7: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
-	20, // 8: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
-	21, // 9: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
-	19, // 10: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
-	22, // 11: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
-	20, // 12: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
-	21, // 13: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
-	19, // 14: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
-	22, // 15: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
-	21, // 16: hawser.v1.ListUnstartedRequest.read:type_name -> hawser.v1.ReadOptions
-	20, // 17: hawser.v1.Unstarted.agent:type_name -> hawser.v1.Agent
-	19, // 18: hawser.v1.ListUnstartedResponse.header:type_name -> hawser.v1.Header
-	13, // 19: hawser.v1.ListUnstartedResponse.unstarted:type_name -> hawser.v1.Unstarted
-	20, // 20: hawser.v1.DropMessageRequest.agent:type_name -> hawser.v1.Agent
-	19, // 21: hawser.v1.DropMessageResponse.header:type_name -> hawser.v1.Header
-	0,  // 22: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
-	2,  // 23: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
-	4,  // 24: hawser.v1.Messages.EndSessions:input_type -> hawser.v1.EndSessionsRequest
-	6,  // 25: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
-	8,  // 26: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
-	10, // 27: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
-	12, // 28: hawser.v1.Messages.ListUnstarted:input_type -> hawser.v1.ListUnstartedRequest
-	15, // 29: hawser.v1.Messages.DropMessage:input_type -> hawser.v1.DropMessageRequest
-	1,  // 30: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
-	3,  // 31: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
-	5,  // 32: hawser.v1.Messages.EndSessions:output_type -> hawser.v1.EndSessionsResponse
-	7,  // 33: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
-	9,  // 34: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
-	11, // 35: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
-	14, // 36: hawser.v1.Messages.ListUnstarted:output_type -> hawser.v1.ListUnstartedResponse
-	16, // 37: hawser.v1.Messages.DropMessage:output_type -> hawser.v1.DropMessageResponse
-	30, // [30:38] is the sub-list for method output_type
-	22, // [22:30] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	21, // 6: hawser.v1.SendRequest.timeout:type_name -> google.protobuf.Duration
+	19, // 7: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
+	18, // 8: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
+	21, // 9: hawser.v1.SendResponse.timeout:type_name -> google.protobuf.Duration
+	20, // 10: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
+	22, // 11: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
+	19, // 12: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
+	23, // 13: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
+	20, // 14: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
+	22, // 15: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
+	19, // 16: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
+	23, // 17: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
+	22, // 18: hawser.v1.ListUnstartedRequest.read:type_name -> hawser.v1.ReadOptions
+	20, // 19: hawser.v1.Unstarted.agent:type_name -> hawser.v1.Agent
+	19, // 20: hawser.v1.ListUnstartedResponse.header:type_name -> hawser.v1.Header
+	13, // 21: hawser.v1.ListUnstartedResponse.unstarted:type_name -> hawser.v1.Unstarted
+	20, // 22: hawser.v1.DropMessageRequest.agent:type_name -> hawser.v1.Agent
+	19, // 23: hawser.v1.DropMessageResponse.header:type_name -> hawser.v1.Header
+	0,  // 24: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
+	2,  // 25: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
+	4,  // 26: hawser.v1.Messages.EndSessions:input_type -> hawser.v1.EndSessionsRequest
+	6,  // 27: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
+	8,  // 28: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
+	10, // 29: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
+	12, // 30: hawser.v1.Messages.ListUnstarted:input_type -> hawser.v1.ListUnstartedRequest
+	15, // 31: hawser.v1.Messages.DropMessage:input_type -> hawser.v1.DropMessageRequest
+	1,  // 32: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
+	3,  // 33: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
+	5,  // 34: hawser.v1.Messages.EndSessions:output_type -> hawser.v1.EndSessionsResponse
+	7,  // 35: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
+	9,  // 36: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
+	11, // 37: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
+	14, // 38: hawser.v1.Messages.ListUnstarted:output_type -> hawser.v1.ListUnstartedResponse
+	16, // 39: hawser.v1.Messages.DropMessage:output_type -> hawser.v1.DropMessageResponse
+	32, // [32:40] is the sub-list for method output_type
+	24, // [24:32] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_message_proto_init() }

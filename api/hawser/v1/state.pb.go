@@ -611,7 +611,13 @@ type Emission struct {
 	Create bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
 	// With create, the tags of the new agent. An existing agent keeps its tags. This requires feature
 	// level 11.
-	Tags          []string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags []string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
+	// Makes the message a question with this id, which has 32 random lower-case hex digits. The answer is an
+	// ordinary message with the id in the label hawser.in-reply-to. This requires feature level 11.
+	Question string `protobuf:"bytes,6,opt,name=question,proto3" json:"question,omitempty"`
+	// Send nothing, but withdraw the question with this id from the recipient. This allows no other field than
+	// agent, and requires feature level 11.
+	Withdraw      string `protobuf:"bytes,7,opt,name=withdraw,proto3" json:"withdraw,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -679,6 +685,20 @@ func (x *Emission) GetTags() []string {
 		return x.Tags
 	}
 	return nil
+}
+
+func (x *Emission) GetQuestion() string {
+	if x != nil {
+		return x.Question
+	}
+	return ""
+}
+
+func (x *Emission) GetWithdraw() string {
+	if x != nil {
+		return x.Withdraw
+	}
+	return ""
 }
 
 // StagedVote turns a save into a yes vote in a transaction. The state becomes a version only if the
@@ -4476,13 +4496,15 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x05order\x18\x02 \x01(\x04H\x00R\x05order\x88\x01\x01\x12\x1a\n" +
 	"\brestored\x18\x03 \x01(\bR\brestored\x12\x12\n" +
 	"\x04lost\x18\x04 \x03(\tR\x04lostB\b\n" +
-	"\x06_order\"\xec\x01\n" +
+	"\x06_order\"\xa4\x02\n" +
 	"\bEmission\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x127\n" +
 	"\x06labels\x18\x02 \x03(\v2\x1f.hawser.v1.Emission.LabelsEntryR\x06labels\x12\x18\n" +
 	"\apayload\x18\x03 \x01(\fR\apayload\x12\x16\n" +
 	"\x06create\x18\x04 \x01(\bR\x06create\x12\x12\n" +
-	"\x04tags\x18\x05 \x03(\tR\x04tags\x1a9\n" +
+	"\x04tags\x18\x05 \x03(\tR\x04tags\x12\x1a\n" +
+	"\bquestion\x18\x06 \x01(\tR\bquestion\x12\x1a\n" +
+	"\bwithdraw\x18\a \x01(\tR\bwithdraw\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +

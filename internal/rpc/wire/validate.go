@@ -76,7 +76,10 @@ func CheckEmissions(op string, agent hawser.AgentID, emissions []*hawserv1.Emiss
 		if to.Namespace != agent.Namespace {
 			return hawser.Errorf(hawser.CodeInvalid, "save", agent.String(), "cannot send a message to %q, which is in another namespace", to)
 		}
-		labels := MessageLabels(e)
+		if err := checkQuestion(op, agent, to, e); err != nil {
+			return err
+		}
+		labels := EmissionLabels(agent, e)
 		if err := CheckMessage(op, to, labels, e.GetPayload()); err != nil {
 			return err
 		}
