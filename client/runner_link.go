@@ -5,6 +5,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -55,6 +56,12 @@ func (runnerLink) EndedEffects(opts []SaveOption) []string {
 	}
 	return convert(o.effects, (*hawserv1.EffectEnd).GetId)
 }
+
+// Now estimates the cluster's time without a request. It returns the zero time before the first response.
+func (l runnerLink) Now() time.Time { return l.shared.clock.now() }
+
+// HasTestClock reports whether the cluster's time can jump, so that [runnerLink.Now] may be far behind.
+func (l runnerLink) HasTestClock() bool { return l.shared.clock.mayJump() }
 
 // Cluster returns the id of the client's cluster.
 func (l runnerLink) Cluster() wire.ClusterID { return l.shared.router.cluster() }

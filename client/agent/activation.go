@@ -55,9 +55,8 @@ type activation struct {
 	end func(err error)
 	// headLabels holds all labels of the version that was granted or last saved.
 	headLabels map[string]string
-	// clusterTime is the latest reading of the cluster's time, and readAt is the local time at which
-	// that reading arrived.
-	clusterTime, readAt time.Time
+	// grantedAt is the local time at which the claim arrived.
+	grantedAt time.Time
 	// labels holds those labels of the newest version that every save must keep (keptLabels).
 	// isUnfinished is true if that version was saved in the middle of a step (labelUnfinished).
 	labels       map[string]string
@@ -90,7 +89,7 @@ type activation struct {
 }
 
 func newActivation(due client.DueClaim, slots *slots, recipients *recipients) *activation {
-	a := &activation{DueClaim: due, slots: slots, recipients: recipients, clusterTime: due.Time, readAt: time.Now(), handled: math.Inf(-1)}
+	a := &activation{DueClaim: due, slots: slots, recipients: recipients, grantedAt: time.Now(), handled: math.Inf(-1)}
 	if retries, err := strconv.ParseInt(due.Head().Labels[hawser.LabelRetries], 10, 32); err == nil {
 		a.retries.Store(int32(max(retries, 0)))
 	}
@@ -108,19 +107,8 @@ func newActivation(due client.DueClaim, slots *slots, recipients *recipients) *a
 // the receiver is nil.
 func (a *activation) isForVotes() bool { return a != nil && a.Reason == hawser.DueVote }
 
-// now estimates the cluster time.
-func (a *activation) now() time.Time { return a.clusterTime.Add(time.Since(a.readAt)) }
-
-// followTestClock reads the cluster's time again if a test may have advanced it. If the node does
-// not respond, the previous reading stays.
-func (a *activation) followTestClock(ctx context.Context, c *client.Client) {
-	if !a.HasTestClock {
-		return
-	}
-	if status, err := c.Cluster().Status(ctx); err == nil && status.MachineTime.After(a.now()) {
-		a.clusterTime, a.readAt = status.MachineTime, time.Now()
-	}
-}
+// now estimates the cluster time from the time of the grant.
+func (a *activation) now() time.Time { return a.Time.Add(time.Since(a.grantedAt)) }
 
 // wakeMillis returns the saved wake time, and reports whether the agent has one.
 func (a *activation) wakeMillis() (float64, bool) {

@@ -27,8 +27,8 @@ var ErrStopping = errors.New("the agent is being stopped")
 var ErrNoMessage = errors.New("the inbox is empty")
 
 // Turn gives a step access to the agent. It is valid until the step returns. Only the step's
-// goroutine may use it, except that [Turn.Effect], [Turn.Ask] and [Turn.Stream] may be called
-// concurrently.
+// goroutine may use it, except that [Turn.Effect], [Turn.Ask], [Turn.Stream] and [Turn.Now] may be
+// called concurrently.
 type Turn[S any] struct {
 	// State is the agent's state, which the step may modify.
 	State *S
@@ -224,14 +224,29 @@ func (t *Turn[S]) SleepUntil(wake time.Time) {
 	t.misuse = hawser.Errorf(hawser.CodeInvalid, "step", t.ownership.cfg.Name, "SleepUntil and SleepFor require Serve; use a timer under Run and RunPool")
 }
 
-// SleepFor is like [Turn.SleepUntil] for the time d from now, on the cluster's clock. If d is zero or
-// negative, the agent is due again at once. If the node has a test clock, SleepFor reads that clock
-// with a request.
-func (t *Turn[S]) SleepFor(d time.Duration) {
-	now := time.Now()
-	if a := t.ownership.served; a != nil {
-		a.followTestClock(t.ownership.ctx, t.ownership.client)
+// SleepFor is like [Turn.SleepUntil] for the time d after [Turn.Now]. If d is zero or negative, the agent
+// is due again at once.
+func (t *Turn[S]) SleepFor(d time.Duration) { t.SleepUntil(t.Now().Add(d)) }
+
+// Now returns the cluster's time in UTC, which wake times and [hawser.Message].SentAt follow. Use it for a
+// deadline that the state keeps, because the local clock may be wrong, and ignores a test clock. If
+// [Turn.Woke] reports true, the result is not before the wake time. A repeat of the step gets a later time.
+//
+// Now estimates the time from earlier responses. It makes a request only if the node has a test clock.
+func (t *Turn[S]) Now() time.Time {
+	c, a := t.ownership.client, t.ownership.served
+	now := link.Of(c).Now()
+	hasTestClock := link.Of(c).HasTestClock()
+	if a != nil {
 		now = a.now()
+		hasTestClock = a.HasTestClock
 	}
-	t.SleepUntil(now.Add(d))
+	if !hasTestClock {
+		return now
+	}
+	status, err := c.Cluster().Status(t.ownership.ctx)
+	if err != nil {
+		return now
+	}
+	return status.MachineTime
 }

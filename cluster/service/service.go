@@ -251,6 +251,7 @@ func (b *Backend) header(info fsm.Info, revision hawser.Revision) *hawserv1.Head
 	h.Generation, h.Revision, h.MachineTime = uint64(info.Generation), uint64(revision), &m.time
 	h.Node, h.Leader, h.LeaderAddress, h.Term = b.Self, leader.ID, leader.Address, b.Term()
 	h.ClusterId = m.cluster[:]
+	h.HasTestClock = b.HasTestClock
 	if !m.before.IsZero() {
 		h.Continues = m.before[:]
 	}

@@ -264,7 +264,9 @@ type Header struct {
 	ClusterId []byte `protobuf:"bytes,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The id of the cluster that this one replaced after a restore from an archive, if any. Clients
 	// of that cluster switch to this one.
-	Continues     []byte `protobuf:"bytes,9,opt,name=continues,proto3" json:"continues,omitempty"`
+	Continues []byte `protobuf:"bytes,9,opt,name=continues,proto3" json:"continues,omitempty"`
+	// Set if the node has a test clock, so that the cluster's time can jump.
+	HasTestClock  bool `protobuf:"varint,10,opt,name=has_test_clock,json=hasTestClock,proto3" json:"has_test_clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,13 @@ func (x *Header) GetContinues() []byte {
 		return x.Continues
 	}
 	return nil
+}
+
+func (x *Header) GetHasTestClock() bool {
+	if x != nil {
+		return x.HasTestClock
+	}
+	return false
 }
 
 // Agent names an agent. The Go package hawser documents which namespaces and names are valid.
@@ -1814,7 +1823,7 @@ var File_hawser_v1_types_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_types_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/types.proto\x12\thawser.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa7\x02\n" +
+	"\x15hawser/v1/types.proto\x12\thawser.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcd\x02\n" +
 	"\x06Header\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -1827,7 +1836,9 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\x04term\x18\a \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\b \x01(\fR\tclusterId\x12\x1c\n" +
-	"\tcontinues\x18\t \x01(\fR\tcontinues\"9\n" +
+	"\tcontinues\x18\t \x01(\fR\tcontinues\x12$\n" +
+	"\x0ehas_test_clock\x18\n" +
+	" \x01(\bR\fhasTestClock\"9\n" +
 	"\x05Agent\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"o\n" +
