@@ -28,6 +28,8 @@ const (
 	opAdvance     = "advance clock"
 )
 
+var errNotReadyToAdvance error = &hawser.Error{Code: hawser.CodeUnavailable, Op: opAdvance, Msg: "the node is starting or stopping; retry"}
+
 // testClock is a wall clock that runs ahead of the system's clock by an offset. The offset is
 // stored, so the clock also runs while the node is down. It is safe for concurrent use.
 type testClock struct {
@@ -96,19 +98,28 @@ func (n *Node) openTestClock() error {
 	return nil
 }
 
-// advanceClock moves the cluster's time forward, commits the new time, and wakes the leader's jobs.
-func (n *Node) advanceClock(ctx context.Context, by time.Duration) error {
+// checkAdvance returns an error unless the node can move its clock by the given duration.
+func (n *Node) checkAdvance(by time.Duration) error {
 	switch {
 	case n.testClock == nil:
 		return hawser.Errorf(hawser.CodeRefused, opAdvance, "", `this node has no test clock; start a temporary node with "hawser dev --test-clock"`)
+	case !n.built.Load():
+		return errNotReadyToAdvance
 	case len(n.configuredMembers()) > 1:
 		return hawser.Errorf(hawser.CodeRefused, opAdvance, "", "a test clock requires a single node, but other nodes have joined; remove them")
 	case by < 0:
 		return hawser.Errorf(hawser.CodeInvalid, opAdvance, "", "the duration %v is negative, but the cluster's time never goes back", by)
 	case n.proposer.ReadyTerm() == 0:
-		return hawser.Errorf(hawser.CodeUnavailable, opAdvance, "", "the node is starting or stopping; retry")
-	case by == 0:
-		return nil
+		return errNotReadyToAdvance
+	}
+	return nil
+}
+
+// AdvanceClock moves a test clock forward at once, commits the new time, and wakes the leader's jobs. The
+// error matches hawser.ErrRefused if the node has no test clock.
+func (n *Node) AdvanceClock(ctx context.Context, by time.Duration) error {
+	if err := n.checkAdvance(by); err != nil || by == 0 {
+		return err
 	}
 	if err := n.raiseClock(by); err != nil {
 		return err

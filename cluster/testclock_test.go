@@ -26,7 +26,7 @@ import (
 
 const testDay = 24 * time.Hour
 
-func withTestClock(cfg *cluster.Config) { cfg.Tuning.TestClock, cfg.Join = true, nil }
+func withTestClock(cfg *cluster.Config) { cfg.Tuning.TestClock = true }
 
 // tryAdvance calls AdvanceClock at the first node, and returns the cluster's new time.
 func tryAdvance(t *testing.T, c *hawsertest.Cluster, by *durationpb.Duration) (time.Time, error) {
@@ -151,7 +151,7 @@ func TestTestClock_RefusedByOtherNodes(t *testing.T) {
 		}
 		c.Stop(0)
 		cfg := c.Config(0)
-		withTestClock(&cfg)
+		cfg.Tuning.TestClock, cfg.Join = true, nil
 		if _, err := cluster.Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "created without a test clock") {
 			t.Errorf("got %v", err)
 		}

@@ -18,6 +18,12 @@
 // Freeze makes a node stop answering, and CutOff separates it from the other nodes. [Flaky] and
 // [Link] inject faults between the program under test and the services that it calls.
 //
+// A test clock skips the waits of served agents:
+//
+//	cluster := hawsertest.StartCluster(t, 1, hawsertest.WithTestClock())
+//	... // start the workers, and send a message
+//	cluster.Advance(48 * time.Hour)
+//
 // Everything is stopped and removed when the test ends. States are as durable
 // as in production, but a "kill" is only as hard as it can be within one
 // process; the project's own fault tests kill processes.
@@ -127,6 +133,9 @@ func PrepareCluster(t testing.TB, n int, options ...Option) *Cluster {
 		}
 		for _, change := range options {
 			change(&cfg)
+		}
+		if cfg.Tuning.TestClock && n == 1 && slices.Equal(cfg.Join, peers) {
+			cfg.Join = nil // a node with a test clock may join no address, not even its own
 		}
 		c.configs = append(c.configs, cfg)
 		endpoints = append(endpoints, cfg.ClientAddr)

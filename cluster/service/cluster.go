@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -232,10 +233,20 @@ func (s *Service) AdvanceClock(ctx context.Context, r *hawserv1.AdvanceClockRequ
 	if by := r.GetBy(); by != nil && !by.IsValid() {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "advance clock", "", "the duration is out of range")
 	}
-	if err := b.AdvanceClock(ctx, r.GetBy().AsDuration()); err != nil {
+	var next time.Time
+	if r.GetAwaitWorkers() {
+		next, err = b.SkipTime(ctx, r.GetBy().AsDuration())
+	} else {
+		err = b.AdvanceClock(ctx, r.GetBy().AsDuration())
+	}
+	if err != nil {
 		return nil, err
 	}
-	return &hawserv1.AdvanceClockResponse{Header: b.nodeHeader()}, nil
+	resp := &hawserv1.AdvanceClockResponse{Header: b.nodeHeader()}
+	if !next.IsZero() {
+		resp.NextTimer = timestamppb.New(next)
+	}
+	return resp, nil
 }
 
 // FinishUpgrade implements hawserv1.ClusterServer. The feature level never decreases, so retries

@@ -87,6 +87,9 @@ type Backend struct {
 	Compact func(context.Context) (Disk, error)
 	// AdvanceClock moves the node's test clock forward. It fails unless HasTestClock is set.
 	AdvanceClock func(ctx context.Context, by time.Duration) error
+	// SkipTime is like AdvanceClock, but waits for the workers at each timer. It returns the time of the next
+	// timer, or the zero time.
+	SkipTime     func(ctx context.Context, by time.Duration) (next time.Time, err error)
 	HasTestClock bool
 	// Trend returns the node's own data points for the last day.
 	Trend func() []*hawserv1.TrendPoint

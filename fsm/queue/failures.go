@@ -27,8 +27,13 @@ func (x Index) Failures(a *table.Agent, head *table.VersionRecord) (uint64, erro
 			return 0, err
 		}
 	}
+	return e.totalFailures(head), nil
+}
+
+// totalFailures returns the failures of an entry that has any, with those that its newest version records.
+func (e *entry) totalFailures(head *table.VersionRecord) uint64 {
 	// The label already includes the attempt that saved head.
-	return e.failures + max(parseCount(head.Labels[hawser.LabelRetries]), 1) - 1, nil
+	return e.failures + max(parseCount(head.Labels[hawser.LabelRetries]), 1) - 1
 }
 
 // VoteFailures returns the number of an agent's consecutive vote claims that were postponed or expired.

@@ -1382,7 +1382,11 @@ func (x *TrendPoint) GetFreeBytes() uint64 {
 type AdvanceClockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The length of the jump. Zero only reads the time. All jumps together may not exceed 50 years.
-	By            *durationpb.Duration `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	By *durationpb.Duration `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	// If set, the node jumps from timer to timer. It waits until no agent of a queue is running or due
+	// before each jump, and after the last one. It refuses the call if no worker takes a due agent for
+	// 10 s, or if the call takes longer than a minute. Durable runs are ignored.
+	AwaitWorkers  bool `protobuf:"varint,2,opt,name=await_workers,json=awaitWorkers,proto3" json:"await_workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1424,10 +1428,19 @@ func (x *AdvanceClockRequest) GetBy() *durationpb.Duration {
 	return nil
 }
 
+func (x *AdvanceClockRequest) GetAwaitWorkers() bool {
+	if x != nil {
+		return x.AwaitWorkers
+	}
+	return false
+}
+
 type AdvanceClockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The field machine_time is the cluster's time after the jump.
-	Header        *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Header *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// With await_workers, the time of the next timer, if there is one.
+	NextTimer     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=next_timer,json=nextTimer,proto3" json:"next_timer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1465,6 +1478,13 @@ func (*AdvanceClockResponse) Descriptor() ([]byte, []int) {
 func (x *AdvanceClockResponse) GetHeader() *Header {
 	if x != nil {
 		return x.Header
+	}
+	return nil
+}
+
+func (x *AdvanceClockResponse) GetNextTimer() *timestamppb.Timestamp {
+	if x != nil {
+		return x.NextTimer
 	}
 	return nil
 }
@@ -3089,11 +3109,14 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"used_bytes\x18\x04 \x01(\x04R\tusedBytes\x12\x1d\n" +
 	"\n" +
-	"free_bytes\x18\x05 \x01(\x04R\tfreeBytes\"@\n" +
+	"free_bytes\x18\x05 \x01(\x04R\tfreeBytes\"e\n" +
 	"\x13AdvanceClockRequest\x12)\n" +
-	"\x02by\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x02by\"A\n" +
+	"\x02by\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x02by\x12#\n" +
+	"\rawait_workers\x18\x02 \x01(\bR\fawaitWorkers\"|\n" +
 	"\x14AdvanceClockResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x10\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x129\n" +
+	"\n" +
+	"next_timer\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnextTimer\"\x10\n" +
 	"\x0eCompactRequest\"\xaa\x01\n" +
 	"\x0fCompactResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12!\n" +
@@ -3329,70 +3352,71 @@ var file_hawser_v1_cluster_proto_depIdxs = []int32{
 	18, // 26: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
 	43, // 27: hawser.v1.AdvanceClockRequest.by:type_name -> google.protobuf.Duration
 	41, // 28: hawser.v1.AdvanceClockResponse.header:type_name -> hawser.v1.Header
-	41, // 29: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
-	45, // 30: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
-	42, // 31: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
-	42, // 32: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
-	41, // 33: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
-	25, // 34: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
-	27, // 35: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
-	42, // 36: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	26, // 37: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
-	43, // 38: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
-	27, // 39: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
-	41, // 40: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
-	45, // 41: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
-	42, // 42: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
-	42, // 43: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
-	41, // 44: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
-	32, // 45: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
-	42, // 46: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
-	46, // 47: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
-	42, // 48: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
-	42, // 49: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
-	33, // 50: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
-	33, // 51: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
-	45, // 52: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 53: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
-	34, // 54: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
-	33, // 55: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
-	41, // 56: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
-	41, // 57: hawser.v1.BackupLocationResponse.header:type_name -> hawser.v1.Header
-	3,  // 58: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
-	6,  // 59: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
-	8,  // 60: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
-	10, // 61: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
-	12, // 62: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
-	14, // 63: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
-	21, // 64: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
-	19, // 65: hawser.v1.Cluster.AdvanceClock:input_type -> hawser.v1.AdvanceClockRequest
-	23, // 66: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
-	28, // 67: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
-	30, // 68: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
-	16, // 69: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
-	39, // 70: hawser.v1.Cluster.BackupLocation:input_type -> hawser.v1.BackupLocationRequest
-	35, // 71: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
-	37, // 72: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
-	4,  // 73: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
-	7,  // 74: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
-	9,  // 75: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
-	11, // 76: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
-	13, // 77: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
-	15, // 78: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
-	22, // 79: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
-	20, // 80: hawser.v1.Cluster.AdvanceClock:output_type -> hawser.v1.AdvanceClockResponse
-	24, // 81: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
-	29, // 82: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
-	31, // 83: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
-	17, // 84: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
-	40, // 85: hawser.v1.Cluster.BackupLocation:output_type -> hawser.v1.BackupLocationResponse
-	36, // 86: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
-	38, // 87: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
-	73, // [73:88] is the sub-list for method output_type
-	58, // [58:73] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	42, // 29: hawser.v1.AdvanceClockResponse.next_timer:type_name -> google.protobuf.Timestamp
+	41, // 30: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
+	45, // 31: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 32: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
+	42, // 33: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
+	41, // 34: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
+	25, // 35: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
+	27, // 36: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
+	42, // 37: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	26, // 38: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
+	43, // 39: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
+	27, // 40: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
+	41, // 41: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
+	45, // 42: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 43: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
+	42, // 44: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
+	41, // 45: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
+	32, // 46: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
+	42, // 47: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	46, // 48: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
+	42, // 49: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
+	42, // 50: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
+	33, // 51: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
+	33, // 52: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
+	45, // 53: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 54: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
+	34, // 55: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
+	33, // 56: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
+	41, // 57: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
+	41, // 58: hawser.v1.BackupLocationResponse.header:type_name -> hawser.v1.Header
+	3,  // 59: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
+	6,  // 60: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
+	8,  // 61: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
+	10, // 62: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
+	12, // 63: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
+	14, // 64: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
+	21, // 65: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
+	19, // 66: hawser.v1.Cluster.AdvanceClock:input_type -> hawser.v1.AdvanceClockRequest
+	23, // 67: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
+	28, // 68: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
+	30, // 69: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
+	16, // 70: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
+	39, // 71: hawser.v1.Cluster.BackupLocation:input_type -> hawser.v1.BackupLocationRequest
+	35, // 72: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
+	37, // 73: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
+	4,  // 74: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
+	7,  // 75: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
+	9,  // 76: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
+	11, // 77: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
+	13, // 78: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
+	15, // 79: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
+	22, // 80: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
+	20, // 81: hawser.v1.Cluster.AdvanceClock:output_type -> hawser.v1.AdvanceClockResponse
+	24, // 82: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
+	29, // 83: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
+	31, // 84: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
+	17, // 85: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
+	40, // 86: hawser.v1.Cluster.BackupLocation:output_type -> hawser.v1.BackupLocationResponse
+	36, // 87: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
+	38, // 88: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
+	74, // [74:89] is the sub-list for method output_type
+	59, // [59:74] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cluster_proto_init() }
