@@ -20,7 +20,7 @@ from .._client.client import Hawser
 from .._tasks.calls import in_thread
 from ._worker import GRACE, TTL
 
-MIN_TIMEOUT = 1.0  # seconds for a request at the end of a timeout
+SLACK = 2.0  # seconds after a timeout; the node gives up at the default one, and names the agent
 
 
 class ServedWorker:
@@ -56,7 +56,7 @@ def await_workers(hawser: Hawser, seconds: float, deadline: float) -> float:
     Return the time of their next timer.
     """
     body = json.dumps({"by_ms": math.ceil(1000 * seconds), "await_workers": True})
-    timeout = max(deadline - now(), MIN_TIMEOUT)
+    timeout = max(deadline - now(), 0) + SLACK
     try:
         response = hawser._transport.call("POST", "clock/advance", body=body, timeout=timeout)
     except HawserError as error:
