@@ -31,6 +31,7 @@ START: State = {
     "pages": [_card("left"), _card("right")],
     "open": None,
     "done": [],
+    "asked": {},  # the operation of each question that is sent and not answered, by its id
 }
 
 
@@ -41,7 +42,9 @@ class Account:
     credits: int
     commits: int
     notes: list[int]  # the ids of the operations that have written through a reference
-    done: list[int]  # the ids of the jobs, and of the operations whose questions it has answered
+    # The ids of the jobs, and of the operations whose questions it has answered, or whose answers
+    # it has received as messages. An answer that matches no question adds a 0.
+    done: list[int]
 
     @classmethod
     def of(cls, state: State) -> Account:
@@ -80,6 +83,10 @@ class Books:
                 own.notes.append(op["id"])
             elif op["kind"] == "ask":
                 self.accounts[op["to"]].done += [op["id"]] * op.get("copies", 1)
+            elif op["kind"] == "request":
+                self.accounts[op["to"]].done.append(op["id"])
+                if not op.get("withdraw"):
+                    own.done.append(op["id"])
             elif op["kind"] == "pay":
                 for _ in range(op.get("copies", 1)):
                     self.commit(op.get("from", job["by"]), -op["amount"])

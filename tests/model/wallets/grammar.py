@@ -11,9 +11,12 @@ from typing import Any
 from model.plans import Plan
 from model.wallets.books import Job, Op, walk
 
-OPTIONAL = {"stops", "served", "from", "effect", "client", "copies", "cards"}
+OPTIONAL = {"stops", "served", "from", "effect", "client", "copies", "cards", "withdraw"}
 LANGUAGES = ["python", "go", "typescript"]
-FEATURES = ["twice", "effect", "client", "others", "cards", "fee", "keep", "hold", "save", "ask"]
+FEATURES = [
+    *("twice", "effect", "client", "others", "cards", "fee", "keep", "hold"),
+    *("save", "ask", "request"),
+]
 FAULTS = ["fail", "kill", "evict", "deposit", "fork"]
 CARD_CHANGES = ["edit", "copy", "rotate"]
 # Amounts are multiples of UNIT, and the fees of a step add up to less. So a step never writes the
@@ -34,8 +37,17 @@ class Jobs:
         for _ in range(self._rng.randint(1, 3)):
             if ops and self._has("save"):
                 ops.append({"kind": "save"})
+            if self._has("request"):
+                ops.append(self._request(by))
             ops += self._held(by)
         return {"by": by, "ops": ops}
+
+    def _request(self, by: str) -> Op:
+        to = self._rng.choice([name for name in self._names if name != by])
+        op: Op = {"kind": "request", "to": to}
+        if self._rng.random() < 0.3:
+            op["withdraw"] = True
+        return op
 
     def _has(self, feature: str, chance: float = 0.3) -> bool:
         return feature in self._features and self._rng.random() < chance

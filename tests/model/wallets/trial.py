@@ -36,7 +36,7 @@ WORKERS = {
     "server-1": ["serve", "served"],
     "server-2": ["serve", "served"],
 }
-FEATURES = [name for name in grammar.FEATURES if name not in ("save", "ask")]
+FEATURES = [name for name in grammar.FEATURES if name not in ("save", "ask", "request")]
 ERROR_RATE = 0.1
 KILLS = ["worker", "worker", "leader", "worker"] * 4  # evenly spaced among the jobs
 STALL = 120  # seconds without a new job, after which the agents are stuck

@@ -98,9 +98,13 @@ class Office:
         self.books.book(job)
 
     def final_states(self) -> dict[str, State] | None:
-        """Return the stored states, or None while a job or a transaction is unfinished."""
+        """Return the stored states, or None while a job, an answer or a transaction is open."""
         for name, account in self.books.accounts.items():
             if not set(account.done) <= set(self._load(name)["done"]):
+                return None
+        for name in self.books.accounts:
+            unread = self._hawser.agent(name).receive(timeout=0)
+            if unread and "hawser.in-reply-to" in unread.labels:
                 return None
         listed = self._hawser.call("GET", "transactions", query={"open": "true"})
         if listed.json()["transactions"]:

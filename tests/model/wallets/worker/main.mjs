@@ -25,8 +25,9 @@ async function step(turn) {
   if (!job) {
     const message = await turn.receive();
     if (!message) return;
+    if (message.inReplyTo) return noteAnswer(turn.state, message);
     job = message.json();
-    turn.answer(message, "yes");
+    turn.answer(message, job.id);
   }
   await report(turn.agent.name, "begin", job.id);
   for (const [index, op] of job.ops.entries()) {
@@ -35,6 +36,12 @@ async function step(turn) {
   }
   turn.state.open = null;
   turn.state.done.push(job.id);
+}
+
+function noteAnswer(state, answer) {
+  state.done.push(answer.json());
+  if (state.asked[answer.inReplyTo] !== answer.json()) state.done.push(0);
+  delete state.asked[answer.inReplyTo];
 }
 
 async function perform(turn, op) {
@@ -50,6 +57,11 @@ const operations = {
   },
   think: (turn, op) => turn.wait(() => report(turn.agent.name, "inside", op.id)),
   ask: (turn, { id, to, copies = 1 }) => turn.wait(() => inParallel(copies, () => turn.ask(to, { id, ops: [] }))),
+  request(turn, { id, to, withdraw }) {
+    const sent = turn.sendQuestion(to, { id, ops: [] });
+    turn.state.asked[sent] = id;
+    if (withdraw) turn.withdrawQuestion(to, sent);
+  },
   fee(turn, op) {
     turn.state.credits -= op.fee;
   },

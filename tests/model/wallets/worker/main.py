@@ -13,7 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from typing import Any
 
-from hawserdb import Hawser, Turn, TxnRequest
+from hawserdb import Hawser, Message, Turn, TxnRequest
 from model.clients import send
 
 Op = dict[str, Any]
@@ -32,8 +32,11 @@ def step(turn: Turn[Any]) -> None:
         message = turn.receive()
         if not message:
             return
+        if question := message.labels.get("hawser.in-reply-to"):
+            note_answer(turn.state, question, message)
+            return
         job = message.json()
-        turn.answer(message, "yes")
+        turn.answer(message, job["id"])
     report(turn.agent.name, "begin", job["id"])
     for index, op in enumerate(job["ops"]):
         if op["kind"] == "save":
@@ -41,6 +44,12 @@ def step(turn: Turn[Any]) -> None:
         perform(turn, op)
     turn.state["open"] = None
     turn.state["done"].append(job["id"])
+
+
+def note_answer(state: Any, question: str, answer: Message) -> None:
+    state["done"].append(answer.json())
+    if not answer.answers(question) or state["asked"].pop(question, None) != answer.json():
+        state["done"].append(0)
 
 
 def perform(turn: Turn[Any], op: Op) -> None:
@@ -55,6 +64,11 @@ def perform(turn: Turn[Any], op: Op) -> None:
         case "ask":
             question = {"id": op["id"], "ops": []}
             turn.wait(in_parallel, op.get("copies", 1), lambda: turn.ask(op["to"], question))
+        case "request":
+            sent = turn.send_question(op["to"], {"id": op["id"], "ops": []})
+            turn.state["asked"][sent] = op["id"]
+            if op.get("withdraw"):
+                turn.withdraw_question(op["to"], sent)
         case "fee":
             turn.state["credits"] -= op["fee"]
         case "keep":

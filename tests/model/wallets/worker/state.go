@@ -12,13 +12,14 @@ import (
 
 // state has the fields of START in ../books.py.
 type state struct {
-	Credits int     `json:"credits"`
-	Commits int     `json:"commits"`
-	Current *card   `json:"current"`
-	Cards   []*card `json:"cards"`
-	Pages   []card  `json:"pages"`
-	Open    *job    `json:"open"`
-	Done    []int   `json:"done"`
+	Credits int            `json:"credits"`
+	Commits int            `json:"commits"`
+	Current *card          `json:"current"`
+	Cards   []*card        `json:"cards"`
+	Pages   []card         `json:"pages"`
+	Open    *job           `json:"open"`
+	Done    []int          `json:"done"`
+	Asked   map[string]int `json:"asked"`
 }
 
 type card struct {

@@ -6,6 +6,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -23,18 +24,19 @@ type job struct {
 
 // operation is a part of a job. ../README.md describes the fields.
 type operation struct {
-	ID     int         `json:"id"`
-	Kind   string      `json:"kind"`
-	From   string      `json:"from,omitempty"`
-	To     string      `json:"to,omitempty"`
-	Amount int         `json:"amount,omitzero"`
-	Cards  string      `json:"cards,omitempty"`
-	Effect bool        `json:"effect,omitzero"`
-	Client bool        `json:"client,omitzero"`
-	Copies int         `json:"copies,omitzero"`
-	Fee    int         `json:"fee,omitzero"`
-	Part   string      `json:"part,omitempty"`
-	Ops    []operation `json:"ops,omitzero"`
+	ID       int         `json:"id"`
+	Kind     string      `json:"kind"`
+	From     string      `json:"from,omitempty"`
+	To       string      `json:"to,omitempty"`
+	Amount   int         `json:"amount,omitzero"`
+	Cards    string      `json:"cards,omitempty"`
+	Effect   bool        `json:"effect,omitzero"`
+	Client   bool        `json:"client,omitzero"`
+	Copies   int         `json:"copies,omitzero"`
+	Withdraw bool        `json:"withdraw,omitzero"`
+	Fee      int         `json:"fee,omitzero"`
+	Part     string      `json:"part,omitempty"`
+	Ops      []operation `json:"ops,omitzero"`
 }
 
 // attempt is one call of the step.
@@ -44,10 +46,25 @@ type attempt struct {
 }
 
 func (a attempt) step(ctx context.Context) error {
-	j, err := a.nextJob(ctx)
+	if open := a.turn.State.Open; open != nil {
+		return a.work(ctx, *open)
+	}
+	m, err := a.turn.Message(ctx)
 	if err != nil {
 		return err
 	}
+	if question := m.Labels["hawser.in-reply-to"]; question != "" {
+		return a.noteAnswer(question, m.Payload)
+	}
+	j, err := client.DecodeJSON[job](m.Payload)
+	if err != nil {
+		return err
+	}
+	a.turn.Answer(m, []byte(strconv.Itoa(j.ID)))
+	return a.work(ctx, j)
+}
+
+func (a attempt) work(ctx context.Context, j job) error {
 	if err := report(ctx, a.turn.Name(), "begin", j.ID); err != nil {
 		return err
 	}
@@ -64,17 +81,40 @@ func (a attempt) step(ctx context.Context) error {
 	return nil
 }
 
-func (a attempt) nextJob(ctx context.Context) (job, error) {
-	if open := a.turn.State.Open; open != nil {
-		return *open, nil
-	}
-	m, err := a.turn.Message(ctx)
+func (a attempt) noteAnswer(question string, answer []byte) error {
+	op, err := client.DecodeJSON[int](answer)
 	if err != nil {
-		return job{}, err
+		return err
 	}
-	a.turn.Answer(m, []byte(`"yes"`))
-	return client.DecodeJSON[job](m.Payload)
+	s := a.turn.State
+	s.Done = append(s.Done, op)
+	if s.Asked[question] != op {
+		s.Done = append(s.Done, 0)
+	}
+	delete(s.Asked, question)
+	return nil
 }
+
+// asker has the methods that the turns of the previous release lack. The trial also builds this program with that release.
+type asker interface {
+	SendQuestion(to string, payload []byte, opts ...client.MessageOption) string
+	WithdrawQuestion(to, id string)
+}
+
+func (a attempt) request(op operation) error {
+	t, ok := any(a.turn).(asker)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	id := t.SendQuestion(op.To, emptyJob(op.ID))
+	a.turn.State.Asked[id] = op.ID
+	if op.Withdraw {
+		t.WithdrawQuestion(op.To, id)
+	}
+	return nil
+}
+
+func emptyJob(id int) []byte { return fmt.Appendf(nil, `{"id":%d,"ops":[]}`, id) }
 
 func (a attempt) perform(ctx context.Context, ops ...operation) error {
 	for _, op := range ops {
@@ -97,11 +137,12 @@ func (a attempt) apply(ctx context.Context, op operation) error {
 		name := t.Name()
 		return t.Wait(ctx, func(ctx context.Context) error { return report(ctx, name, "inside", op.ID) })
 	case "ask":
-		question := fmt.Appendf(nil, `{"id":%d,"ops":[]}`, op.ID)
 		return t.Wait(ctx, inParallel(max(op.Copies, 1), func(ctx context.Context) error {
-			_, err := t.Ask(ctx, op.To, question)
+			_, err := t.Ask(ctx, op.To, emptyJob(op.ID))
 			return err
 		}))
+	case "request":
+		return a.request(op)
 	case "fee":
 		t.State.Credits -= op.Fee
 	case "keep":
