@@ -50,6 +50,7 @@ class Program:
 
 
 SAVE = Requests("PUT state", "Save")
+STEP_SAVE = Requests("POST save-all", "Save")
 DELETE = Requests("DELETE state", "Delete")
 INBOX = Requests("GET messages", "Inbox")
 TRANSACT = Requests("POST transactions", "Transact")
@@ -172,6 +173,12 @@ PROGRAMS = {
     "run_renew": Program("run", RENEW, peer=scenes.send_after_ttl, cue=RENEW, waits=2 * scenes.TTL),
     "run_ask": Program(
         "ask", Requests("POST messages, DELETE sessions", "Send, CloseSession"), peer=scenes.answer
+    ),
+    "send_question": Program(
+        "send_question", STEP_SAVE, peer=scenes.answer, probe=scenes.withdrawals
+    ),
+    "withdraw_question": Program(
+        "withdraw_question", STEP_SAVE, before=scenes.send_question, probe=scenes.withdrawals
     ),
     "serve": Program(
         "serve",

@@ -26,6 +26,7 @@ TIMEOUT = 20  # seconds for each call of a program; a silent request is still re
 TTL = 15  # seconds
 EXPIRY = 1.5  # seconds after which a transaction expires that is meant to
 HOUR = 3600  # seconds
+QUESTION = 32 * "1"  # the id of the question that the programs withdraw
 
 
 class Scene:
@@ -131,6 +132,14 @@ def create_member(scene: Scene) -> None:
 def wake_crowd(scene: Scene) -> None:
     for n in range(8):
         scene.db.agent(f"crew/{n}").send("work", create=True)
+
+
+def send_question(scene: Scene) -> None:
+    """Let a ask p, as an earlier step would have done."""
+    state, send = '{"n":2}', [{"agent": "p", "question": QUESTION, "payload": "May I?"}]
+    head = {"agent": "a", "if_match": 2, "content_type": "application/json", "size": len(state)}
+    body = json.dumps({**head, "send": send}) + "\n" + state
+    scene.db.call("POST", "save-all", body=body)
 
 
 def commit_without_acknowledgement(scene: Scene) -> None:
@@ -284,6 +293,12 @@ def begin_effect_again(scene: Scene) -> None:
 def hours_advanced(scene: Scene) -> int:
     now = post(scene.db, "clock/advance", {"by_ms": 0})["time_ms"]
     return (now - scene.began) // (1000 * HOUR)
+
+
+def withdrawals(scene: Scene) -> list[str | None]:
+    """Return for each question in the inbox of p why it is withdrawn."""
+    inbox = scene.get("messages/p")["messages"]
+    return [message["labels"].get("hawser.withdrawn") for message in inbox]
 
 
 def finds_anomaly(scene: Scene) -> bool:

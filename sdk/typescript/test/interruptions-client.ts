@@ -10,10 +10,18 @@ import { done, Hawser, HawserError, type RunOptions, type ServeTurn, type Turn, 
 
 type State = { n: number; answer?: unknown; log?: unknown[] };
 
+/** The methods that the turns of the previous release lack. This program is also compiled with that release. */
+interface Asker {
+  sendQuestion(agent: string, question: unknown): string;
+  withdrawQuestion(agent: string, id: string): void;
+}
+
 const [name = "", timeoutSeconds, ttlSeconds] = process.argv.slice(2);
 const timeout = 1000 * Number(timeoutSeconds);
 const ttl = 1000 * Number(ttlSeconds);
 const crowd = 8;
+const hour = 3_600_000;
+const question = "1".repeat(32); // as in scenes.py
 
 const db = new Hawser({ timeout });
 const a = db.agent("a");
@@ -76,7 +84,7 @@ const functions: Record<string, () => Promise<unknown>> = {
   set_retention: () => db.setRetention("b", { keepLast: 5 }),
   remove_retention: () => db.removeRetention("b"),
   async advance() {
-    await db.call("POST", "clock/advance", { query: { namespace: undefined }, body: JSON.stringify({ by_ms: 3_600_000 }) });
+    await db.call("POST", "clock/advance", { query: { namespace: undefined }, body: JSON.stringify({ by_ms: hour }) });
   },
   observe: () => a.observe({ latency: 200 }),
   async send() {
@@ -122,9 +130,17 @@ const functions: Record<string, () => Promise<unknown>> = {
   },
   ask: () =>
     runOnce(async (turn) => {
-      const answer = await turn.ask("p", "May I?");
-      turn.state.answer = answer.json();
+      const answer = await turn.ask("p", "May I?", { timeout: hour });
+      turn.state.answer = answer?.json();
     }),
+  send_question: () =>
+    runOnce(async (turn) => {
+      const id = (turn as Turn<State> & Asker).sendQuestion("p", "May I?"); // a random id would change the compared state
+      await turn.save();
+      const answer = await turn.receive();
+      turn.state.answer = answer.labels["hawser.in-reply-to"] === id && answer.json();
+    }),
+  withdraw_question: () => runOnce((turn) => (turn as Turn<State> & Asker).withdrawQuestion("p", question)),
   vote: () =>
     runOnce((turn) => turn.receive(), {
       prepare(state, request) {

@@ -16,6 +16,8 @@ from hawserdb import Done, Hawser, HawserError, VoteNo
 
 TIMEOUT, TTL = float(sys.argv[2]), float(sys.argv[3])
 CROWD = 8
+HOUR = 3600
+QUESTION = 32 * "1"  # as in scenes.py
 
 db = Hawser(timeout=TIMEOUT)
 a = db.agent("a")
@@ -170,7 +172,24 @@ def chat():
 
 
 def ask():
-    return run_once(lambda turn: turn.state.update(answer=turn.ask("p", "May I?").json()))
+    def step(turn):
+        turn.state["answer"] = turn.ask("p", "May I?", timeout=HOUR).json()
+
+    return run_once(step)
+
+
+def send_question():
+    def step(turn):
+        question = turn.send_question("p", "May I?")  # a random id would change the compared state
+        turn.save()
+        answer = turn.receive()
+        turn.state["answer"] = answer.answers(question) and answer.json()
+
+    return run_once(step)
+
+
+def withdraw_question():
+    return run_once(lambda turn: turn.withdraw_question("p", QUESTION))
 
 
 def vote():

@@ -8,6 +8,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"strings"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -67,9 +69,49 @@ func (p *program) run(ctx context.Context) (any, error) {
 
 func (p *program) ask(ctx context.Context) (any, error) {
 	return p.runOnce(ctx, agent.Participant[state]{}, func(ctx context.Context, t *agent.Turn[state]) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Hour)
+		defer cancel()
 		answer, err := t.Ask(ctx, "p", []byte("May I?"))
 		t.State.Answer = string(answer.Payload)
 		return err
+	})
+}
+
+// asker has the methods that the turns of the previous release lack. This program is also built with that release.
+type asker interface {
+	SendQuestion(to string, payload []byte, opts ...client.MessageOption) string
+	WithdrawQuestion(to, id string)
+}
+
+func (p *program) sendQuestion(ctx context.Context) (any, error) {
+	return p.runOnce(ctx, agent.Participant[state]{}, func(ctx context.Context, t *agent.Turn[state]) error {
+		questions, ok := any(t).(asker)
+		if !ok {
+			return errors.ErrUnsupported
+		}
+		id := questions.SendQuestion("p", []byte("May I?")) // a random id would change the compared state
+		if _, err := t.Save(ctx); err != nil {
+			return err
+		}
+		answer, err := t.Message(ctx)
+		if err != nil {
+			return err
+		}
+		if answer.Labels["hawser.in-reply-to"] == id {
+			t.State.Answer = string(answer.Payload)
+		}
+		return nil
+	})
+}
+
+func (p *program) withdrawQuestion(ctx context.Context) (any, error) {
+	return p.runOnce(ctx, agent.Participant[state]{}, func(_ context.Context, t *agent.Turn[state]) error {
+		questions, ok := any(t).(asker)
+		if !ok {
+			return errors.ErrUnsupported
+		}
+		questions.WithdrawQuestion("p", strings.Repeat("1", 32)) // as in scenes.py
+		return nil
 	})
 }
 
