@@ -26,7 +26,7 @@ def test_the_test_in_the_guide_passes() -> None:
     [sample] = [
         block
         for block in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
-        if "def test_" in block
+        if "def test_my_agent" in block
     ]
     names: dict[str, Any] = {}
     eval(compile(sample, GUIDE.name, "exec"), names)
