@@ -199,7 +199,7 @@ var (
 		&history.SaveAll{Saves: []*history.Save{sampleSave, sampleDelta}},
 		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 300}, Labels: map[string]string{"k": "v"}, Payload: []byte("m"), Generation: 300},
 		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 300}, Payload: []byte("m"), From: "a/b", Fence: 300},
-		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 1}, From: "a/b", Timeout: 1e10, TimedOut: true},
+		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 1}, Payload: []byte("m"), From: "a/b", Timeout: 1e10, TimedOut: true},
 	}
 	sampleTxn = &table.TxnRecord{
 		ID: sampleTxnID, Manual: true, Begun: 1e18, Deadline: 1e18 + 1e10, State: hawser.TxnCommitted, Decided: 1e18 + 1,

@@ -143,6 +143,14 @@ func hasWarning(a hawser.AgentRollback, text string) bool {
 	return strings.Contains(strings.Join(a.Warnings, "\n"), text)
 }
 
+// withoutReasons formats messages without the label that depends on their askers.
+func withoutReasons(messages []hawser.Message) string {
+	for _, m := range messages {
+		delete(m.Labels, hawser.LabelWithdrawn)
+	}
+	return fmt.Sprint(messages)
+}
+
 // crewCut is the expected content of a cut.
 type crewCut struct {
 	*hawser.Cut
@@ -169,7 +177,7 @@ func (k *crewCut) rollBack(c *crewMachine) {
 	cmd := c.rollback(k.Cut)
 	for _, a := range slices.Concat(c.must(cmd).Rollback.Agents, c.must(cmd).Rollback.Agents) { // a retry has the warnings too
 		name := a.Agent.Name
-		if got := c.inbox(name); fmt.Sprint(got) != fmt.Sprint(want[name]) {
+		if got := c.inbox(name); withoutReasons(got) != withoutReasons(want[name]) {
 			c.t.Fatalf("inbox of %s:\n got %v\nwant %v", name, got, want[name])
 		}
 		isLost, isReceived := hasWarning(a, "may have lost"), hasWarning(a, "from outside")

@@ -6,7 +6,6 @@ package inbox
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -29,8 +28,6 @@ const (
 const (
 	// maxLineage limits the versions of one asker that are searched for rollbacks and for a finish.
 	maxLineage = 256
-	// temporaryAskers is the prefix of the names that clients claim for a question from outside an agent.
-	temporaryAskers = "questions/"
 	// labelLastSave is on a commit's version. It has the number of the newest version that no commit created.
 	labelLastSave = "hawser.last-save"
 )
@@ -102,10 +99,10 @@ func (s *askers) withdrawal(m *messageRecord) (string, error) {
 			return "", err
 		}
 		return a.withdrawalOfNonblocking(m), nil
-	case a.head.Number > m.version && a.head.HasFinished():
-		return askerFinished, nil
 	case m.id.Sequence == 1:
 		return s.withdrawalOfBlocking(a, m.version)
+	case a.head.Number > m.version && a.head.HasFinished():
+		return askerFinished, nil
 	}
 	return "", nil
 }
@@ -114,6 +111,8 @@ func (s *askers) withdrawal(m *messageRecord) (string, error) {
 // is derived from the last save, so no step can wait for it once that has changed.
 func (s *askers) withdrawalOfBlocking(a *asker, version uint64) (string, error) {
 	switch now := lastSave(a.head); {
+	case now > version && a.head.HasFinished():
+		return askerFinished, nil
 	case now > version:
 		return askerGaveUp, nil
 	case now < version:
@@ -132,7 +131,7 @@ func (a *asker) withdrawalByLabel(m *messageRecord) string {
 	switch {
 	case a.head != nil && a.head.HasFinished() && uint64(a.head.Revision) > m.revision:
 		return askerFinished
-	case a.head == nil && !a.Busy && (a.Deleted >= m.sent || strings.HasPrefix(a.ID.Name, temporaryAskers)):
+	case a.head == nil && !a.Busy && (a.Deleted >= m.sent || isTemporaryAsker(a.ID.Name)):
 		return askerIsGone
 	}
 	return ""
