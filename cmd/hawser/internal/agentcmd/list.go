@@ -201,7 +201,7 @@ func WaitingCommand(env *cmdutil.Env) *cli.Command {
    question      a durable run has asked a question:
                  python -m hawserdb.durable answer ID ANSWER
                  for a LangGraph thread, answer in the console
-   message       an agent without an owner has received a question:
+   message       an agent without an owner has a question whose asker waits:
                  hawser message answer AGENT MESSAGE
    effect        the outcome of an effect is unknown:
                  hawser effect resolve AGENT EFFECT

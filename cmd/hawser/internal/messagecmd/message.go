@@ -77,8 +77,8 @@ func askCommand(env *cmdutil.Env) *cli.Command {
 		Name: "ask", Usage: "ask an agent a question, and wait for its answer", ArgsUsage: "AGENT",
 		Description: `The question (at most 64 KiB) is read from stdin or a file, and the answer is written
 to stdout. The agent receives the question as a message, and must answer with Turn.Answer
-or client.Answer. If --wait expires first, the exit code is 5, and the agent still
-receives the question.
+or client.Answer. If --wait expires first, the exit code is 5, and the question is
+withdrawn: a program still receives it, but a person can no longer answer it.
 
 Examples:
    echo 'What is a hawser?' | hawser message ask researcher-7
@@ -147,8 +147,9 @@ func answerCommand(env *cmdutil.Env) *cli.Command {
 		Name: "answer", Usage: "answer a question on behalf of an agent that has no owner", ArgsUsage: "AGENT MESSAGE",
 		Description: `The answer (at most 64 KiB) is read from stdin or a file. MESSAGE is the number
 of a question in the agent's inbox ("hawser agent waiting" lists them). The command
-fails while the agent has an owner, because the owner must answer. If the question is
-JSON and the answer is other text, the answer is sent as a JSON string.
+fails while the agent has an owner, because the owner must answer. It also fails if the
+question was withdrawn, and says why. If the question is JSON and the answer is other
+text, the answer is sent as a JSON string.
 
 Examples:
    echo 'A Hawser at Sea' | hawser message answer editor 12`,
@@ -227,7 +228,7 @@ func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list an agent's pending messages, oldest first", ArgsUsage: "AGENT",
 		Description: "Messages that a save has consumed are not listed. The table ends a shortened message with \"...\",\n" +
-			"and -o json shows each message whole.\n\n" +
+			"and -o json shows each message whole. \"(withdrawn)\" marks a question whose answer nobody awaits.\n\n" +
 			"Examples:\n   hawser message list researcher-7\n   hawser message list researcher-7 -o json",
 		Flags: []cli.Flag{cmdutil.LimitFlag()},
 		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Message, error] {
@@ -240,7 +241,11 @@ func listCommand(env *cmdutil.Env) *cli.Command {
 var MessageColumns = cmdutil.Columns[hawser.Message]{
 	Header: []string{"MESSAGE", "FROM", "SENT", "SIZE", "BEGINS WITH"},
 	Row: func(m hawser.Message) []string {
-		return []string{cmdutil.FormatUint(m.Number), m.Sender(), cmdutil.FormatTime(m.SentAt), fmt.Sprint(len(m.Payload)), preview(m.Payload)}
+		text := preview(m.Payload)
+		if m.Withdrawn() != "" {
+			text = "(withdrawn) " + text
+		}
+		return []string{cmdutil.FormatUint(m.Number), m.Sender(), cmdutil.FormatTime(m.SentAt), fmt.Sprint(len(m.Payload)), text}
 	},
 }
 
