@@ -10,7 +10,8 @@ import (
 )
 
 // Crews checks that rollbacks to cuts neither lose nor repeat a message or a question: each clerk
-// handles exactly the number that follows its state.
+// handles exactly the number that follows its state. The value of a withdrawn question ends with the reason,
+// so it fails too.
 func Crews(ops []history.Op) Verdict {
 	v := Verdict{Name: "crews continue from their cuts"}
 	for _, op := range ops {

@@ -15,7 +15,8 @@ import (
 )
 
 // Crews is a workload in which planners send consecutive numbers to their clerks: the odd ones as
-// questions, and the even ones as messages. Meanwhile the pairs are rolled back to earlier and later cuts.
+// blocking questions, and the even ones with a save, as messages or questions. Meanwhile the pairs are rolled back
+// to earlier and later cuts. No question may ever count as withdrawn.
 // The state of each agent is the last number that it has sent or handled.
 type Crews struct{ recorder *history.Recorder }
 
@@ -50,7 +51,7 @@ func (c *Crews) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 		call, cancel := context.WithTimeout(ctx, callTime)
 		switch dice := rng.IntN(100); {
 		case dice < 30:
-			_ = plan(call, conn, crew, minAnswerWait<<rng.IntN(6))
+			_ = plan(call, conn, crew, minAnswerWait<<rng.IntN(6), dice%3 == 0)
 		case dice < 78:
 			c.handle(call, id, conn.Agent(crew+"/clerk"))
 		case dice < 88:
@@ -64,16 +65,27 @@ func (c *Crews) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 	}
 }
 
-// plan asks the next question. If it gets the answer, it sends the next message with its save.
-func plan(ctx context.Context, conn *client.Client, crew string, wait time.Duration) error {
+// plan asks the next question. If it gets the answer, it sends the next message with its save, which
+// is a question too if asksAgain is set.
+func plan(ctx context.Context, conn *client.Client, crew string, wait time.Duration, asksAgain bool) error {
 	own, err := conn.Agent(crew+"/planner").Claim(ctx, client.NoWait())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = own.Release(ctx) }() // otherwise the claim expires
-	sent, err := client.RestoreJSON[uint64](ctx, own.Agent())
+	cp, err := own.Restore(ctx)
 	if err != nil {
 		return err
+	}
+	var sent uint64
+	if err := cp.DecodeJSON(&sent); err != nil {
+		return err
+	}
+	var replies []uint64
+	for _, m := range cp.Messages {
+		if m.InReplyTo() != "" {
+			replies = append(replies, m.Number)
+		}
 	}
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -81,7 +93,11 @@ func plan(ctx context.Context, conn *client.Client, crew string, wait time.Durat
 	if _, err := questions.Ask(waiting, crew+"/clerk", fmt.Append(nil, sent+1)); err != nil {
 		return err
 	}
-	_, err = own.SaveJSON(ctx, sent+2, questions.Settle(), client.Emit(crew+"/clerk", fmt.Append(nil, sent+2)))
+	next := client.Emit(crew+"/clerk", fmt.Append(nil, sent+2))
+	if asksAgain {
+		next = client.EmitQuestion(crew+"/clerk", client.NewQuestionID(), fmt.Append(nil, sent+2))
+	}
+	_, err = own.SaveJSON(ctx, sent+2, questions.Settle(), next, client.Consume(replies...))
 	return err
 }
 
@@ -93,7 +109,7 @@ func (c *Crews) handle(ctx context.Context, id int, clerk *client.Agent) {
 		return
 	}
 	m := cp.Messages[0]
-	of := history.Op{Client: id, Kind: history.Handle, Agent: clerk.ID().Name, Number: handled + 1, Value: string(m.Payload)}
+	of := history.Op{Client: id, Kind: history.Handle, Agent: clerk.ID().Name, Number: handled + 1, Value: string(m.Payload) + m.Withdrawn()}
 	record(ctx, c.recorder, of, func(ctx context.Context, _ *history.Op) error {
 		_, err := clerk.Save(ctx, m.Payload, client.Consume(m.Number), client.Answer(m, nil))
 		return err
