@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // own claims an agent, and returns the fence and a function that ends the claim.
@@ -116,6 +117,7 @@ func TestQuestion_DeferredAnswer(t *testing.T) {
 // Claim: full inboxes keep a question open, and stop neither a withdrawal nor an answer that is dropped.
 // Withdrawn questions do not hide a later one.
 func TestQuestion_FullInboxes(t *testing.T) {
+	testutil.Medium(t)
 	c := newCrewMachine(t, fsm.MaxLevel, askerName, bossName)
 	for range hawser.MaxInbox/hawser.MaxEmitted - 1 {
 		c.save(askerName, nil, slices.Repeat([]inbox.Emission{nonblocking(questionID(1))}, hawser.MaxEmitted)...)
