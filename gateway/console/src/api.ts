@@ -299,6 +299,7 @@ export interface Message {
   instance: string;
   sent_at: string;
   size: number;
+  labels?: Record<string, string>;
   payload?: string;
 }
 

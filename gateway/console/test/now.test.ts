@@ -112,6 +112,23 @@ test("a long question is answered in plain words", async () => {
   assert.deepEqual(faults, []);
 });
 
+// Claim: a question that is withdrawn after it was listed gets no form, but the reason. The inbox marks it.
+test("a withdrawn question says why", async () => {
+  await hawser.agent("people/lead").save({});
+  await hawser.agent("buyer").save({});
+  await hawser.agent("people/lead").send("Buy rope?", { labels: { "hawser.answer-to": "buyer" } });
+  const json = (await hawser.call("GET", "waiting", { query: { prefix: "people/lead" } })).json();
+  await hawser.agent("buyer").save({}, { labels: { "hawser.finished": "true" } });
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/people/lead");
+  await page.getByText("is waiting in the inbox").click();
+  await page.locator(".inbox").getByText(", withdrawn:").waitFor();
+  await page.route(/\/v1\/waiting\b/, (route) => route.fulfill({ json }));
+  await page.getByRole("link", { name: "Waiting for you" }).click();
+  await page.getByText("Answer", { exact: true }).click();
+  await page.getByText("The question was withdrawn, because the asker has finished.").waitFor();
+  assert.deepEqual(faults, []);
+});
+
 // Claim: the screen of an agent with a history links to the form of an effect whose outcome is unknown.
 test("an effect in doubt is linked", async () => {
   await hawser.agent("later/buyer").save(1);

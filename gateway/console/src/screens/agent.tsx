@@ -238,7 +238,8 @@ function Inbox({ namespace, name, messages }: { namespace: string | undefined; n
         {messages.map((message) => (
           <li key={message.number}>
             <span class="muted">
-              {message.from ? <Name>{message.from.agent}</Name> : <Name>{message.instance}</Name>}, <Ago at={message.sent_at} />:
+              {message.from ? <Name>{message.from.agent}</Name> : <Name>{message.instance}</Name>}, <Ago at={message.sent_at} />
+              {message.labels?.["hawser.withdrawn"] && ", withdrawn"}:
             </span>{" "}
             <LongText text={lineOf(message)} limit={lineLength} />
           </li>

@@ -228,6 +228,8 @@ function Item({ isOpened, ...props }: ItemProps & { isOpened: boolean }) {
 function AfterQuestion({ namespace, one, children }: ItemProps & { children: ComponentChildren }) {
   const { data, error } = useLoad((signal) => loadMessage(namespace, one.agent, one.number ?? 0, signal), []);
   if (!data) return <Pending error={error} />;
+  const withdrawn = data.labels?.["hawser.withdrawn"];
+  if (withdrawn) return <p>The question was withdrawn, because {withdrawn}.</p>;
   const content = contentOf(data);
   return (
     <>
