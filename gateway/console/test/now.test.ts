@@ -115,10 +115,11 @@ test("a long question is answered in plain words", async () => {
 // Claim: a question that is withdrawn after it was listed gets no form, but the reason. The inbox marks it.
 test("a withdrawn question says why", async () => {
   await hawser.agent("people/lead").save({});
-  await hawser.agent("buyer").save({});
-  await hawser.agent("people/lead").send("Buy rope?", { labels: { "hawser.answer-to": "buyer" } });
+  const asker = hawser.agent("rigger");
+  await asker.save({});
+  await hawser.agent("people/lead").send("Buy rope?", { labels: { "hawser.answer-to": "rigger" } });
   const json = (await hawser.call("GET", "waiting", { query: { prefix: "people/lead" } })).json();
-  await hawser.agent("buyer").save({}, { labels: { "hawser.finished": "true" } });
+  await asker.save({}, { labels: { "hawser.finished": "true" } });
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/people/lead");
   await page.getByText("is waiting in the inbox").click();
   await page.locator(".inbox").getByText(", withdrawn:").waitFor();
