@@ -5,9 +5,11 @@ package service
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -22,6 +24,8 @@ func (s *Service) checkSaveLevel(ctx context.Context, command *history.Save) err
 		return s.requireLevel11(ctx, "save", command.Agent, "restored tags")
 	case len(command.Commits) > 0:
 		return s.requireLevel11(ctx, "save", command.Agent, "restored step commits")
+	case slices.ContainsFunc(command.Emit, func(e inbox.Emission) bool { return e.IsAboutQuestion() }):
+		return s.requireLevel11(ctx, "save", command.Agent, "questions that a save sends")
 	}
 	return nil
 }
