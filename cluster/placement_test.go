@@ -4,6 +4,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -43,7 +44,7 @@ func awaitVoterZones(t *testing.T, c *hawsertest.Cluster, want string) {
 		var zones []string
 		for _, m := range members {
 			if m.Role == client.RoleVoter {
-				zones = append(zones, m.Zone)
+				zones = append(zones, cmp.Or(m.Zone, "?")) // gossip may not have reported the zone yet
 			}
 		}
 		if slices.Sort(zones); strings.Join(zones, "") != want {
