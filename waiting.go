@@ -31,7 +31,7 @@ const (
 	// [LabelAsks].
 	WaitingQuestion WaitingKind = iota + 1
 	// WaitingMessage is a question sent to an unfinished agent that no process runs. A withdrawn question
-	// does not count.
+	// does not count, and neither does a question to a served agent, which waits for a worker.
 	WaitingMessage
 	// WaitingEffect is an effect that must not run twice and whose outcome is unknown.
 	WaitingEffect

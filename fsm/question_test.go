@@ -11,9 +11,11 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -186,8 +188,39 @@ func TestQuestion_BelowLevel11(t *testing.T) {
 	if got := c.inbox(bossName); len(got) != 2 || len(waitingIn(c.m)) != 1 {
 		t.Fatalf("the inbox has %+v, and %v wait", got, waitingIn(c.m))
 	}
+	c.must(&queue.Serve{Prefix: agentID(bossName)})
+	if got := waitingIn(c.m); len(got) != 1 {
+		t.Fatalf("%v wait for a served agent, want the question", got)
+	}
 	c.must(&fsm.RaiseLevel{Level: table.Level11})
+	if got := c.inbox(bossName)[0].Withdrawn(); got == "" {
+		t.Error("after the upgrade, the question is not withdrawn")
+	}
 	if got := waitingIn(c.m); len(got) != 0 {
 		t.Errorf("after the upgrade, %v wait", got)
 	}
+}
+
+// Claim: a question to a served agent waits for a person only if a message does not make the agent due.
+func TestQuestion_ServedRecipient(t *testing.T) {
+	c := newCrewMachine(t, fsm.MaxLevel, askerName, bossName)
+	want := func(when string, n int) {
+		t.Helper()
+		if got := waitingIn(c.m); len(got) != n {
+			t.Errorf("%s, the messages %v wait, want %d", when, got, n)
+		}
+		v := must(c.m.View())
+		defer v.Close()
+		if got := must(alert.Find(v.Tx(), agentID(bossName), table.Unix(c.now))).Due; len(got) != n {
+			t.Errorf("%s, the signals %v are due, want %d", when, got, n)
+		}
+	}
+	c.save(askerName, nil, nonblocking(questionID(1)))
+	want("before the prefix is served", 1)
+	c.must(&queue.Serve{Prefix: agentID(bossName)})
+	want("while the agent is due", 0)
+	deaf := c.nextSave(bossName)
+	deaf.Labels = map[string]string{hawser.LabelListen: "false"}
+	c.must(deaf)
+	want("while the agent does not listen", 1)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/storage/engine"
@@ -171,7 +172,7 @@ func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSu
 			})
 		}
 	}
-	questions, err := w.inboxQuestions(id)
+	questions, err := w.inboxQuestions(a)
 	return append(found, questions...), err
 }
 
@@ -250,10 +251,14 @@ func (w *waitingScanner) quarantine(id hawser.AgentID) ([]hawser.Waiting, error)
 	return []hawser.Waiting{{Kind: hawser.WaitingQuarantine, Agent: id, Since: version.CreatedAt, Instance: version.Instance}}, nil
 }
 
-// inboxQuestions returns the inbox messages whose answer somebody awaits. The caller has checked that the agent
+// inboxQuestions returns the open questions that a person must answer. The caller has checked that the agent
 // has no owner.
-func (w *waitingScanner) inboxQuestions(id hawser.AgentID) (found []hawser.Waiting, err error) {
+func (w *waitingScanner) inboxQuestions(a *table.Agent) (found []hawser.Waiting, err error) {
+	id := a.ID
 	if hasQuestion, err := w.hasQuestion(id); err != nil || !hasQuestion {
+		return nil, err
+	}
+	if isServed, err := (queue.Index{Tx: w.tx}).AnswersByWorker(a); err != nil || isServed {
 		return nil, err
 	}
 	open, err := w.inboxes.OpenQuestions(id, waitingEach, inboxMessages, inboxBytes)

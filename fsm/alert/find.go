@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -167,14 +168,18 @@ func (f *finder) crashing(head *table.VersionRecord, _ *claim.Holder) error {
 
 // messages finds the open questions in the inbox of an agent without an owner. A signal that is already
 // open stays open while the agent has an owner, because a person claims the agent in order to
-// answer.
+// answer. The questions to a served agent need no person; a missing worker has its own signal.
 func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 	if owner != nil && f.open(Message) == nil {
 		return nil
 	}
 	open, err := inbox.Inboxes{Tx: f.claims.Tx}.OpenQuestions(f.id, inboxMessages, inboxMessages, inboxBytes)
-	if len(open.Messages) > 0 || open.Withdrawn > 0 {
-		f.recheckAt(f.now.Add(Poll)) // the leader is not notified when a question is withdrawn, or opened again
+	if err != nil || len(open.Messages)+open.Withdrawn == 0 {
+		return err
+	}
+	f.recheckAt(f.now.Add(Poll)) // the leader is not notified when a question is withdrawn, or opened again
+	if isServed, err := (queue.Index{Tx: f.claims.Tx}).AnswersByWorker(f.agent); err != nil || isServed {
+		return err
 	}
 	for _, m := range open.Messages {
 		asker := m.Labels[hawser.LabelAnswerTo]
@@ -182,7 +187,7 @@ func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 			f.add(Message, m.Number, strings.TrimSuffix(asker+" asks: "+Excerpt(m.Payload), ": "))
 		}
 	}
-	return err
+	return nil
 }
 
 // effects adds a signal for each effect with an unknown outcome. The signal's text omits the

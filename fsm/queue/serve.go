@@ -102,6 +102,20 @@ func (x Index) ServedPrefix(id hawser.AgentID) (prefix string, votes bool, err e
 	return s.prefix, s.votes, nil
 }
 
+// AnswersByWorker reports whether the questions in an agent's inbox wait for a worker, and not for a person,
+// because each message makes the agent due. It reports false below [table.Level11].
+func (x Index) AnswersByWorker(a *table.Agent) (bool, error) {
+	if a.Live == 0 || x.State.Level < table.Level11 {
+		return false, nil
+	}
+	head, err := x.Record(a.ID, a.Live)
+	if err != nil || head == nil {
+		return false, table.DamagedOr(err, "record", a.ID, a.Live)
+	}
+	r, isQueued, err := x.rulesOf(a.ID, head)
+	return isQueued && r.listen && !r.isFinished, err
+}
+
 // Serve registers an agent name prefix as a queue. The agents under the prefix are then in that
 // queue even without a queue label. Serve starts reindexing the existing agents, and does not
 // change the revision.
