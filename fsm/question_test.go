@@ -192,6 +192,11 @@ func TestQuestion_BelowLevel11(t *testing.T) {
 	if got := waitingIn(c.m); len(got) != 1 {
 		t.Fatalf("%v wait for a served agent, want the question", got)
 	}
+	c.finish(bossName)
+	if got := waitingIn(c.m); len(got) != 1 {
+		t.Fatalf("%v wait for a finished agent, want the question", got)
+	}
+	c.save(bossName, nil)
 	c.must(&fsm.RaiseLevel{Level: table.Level11})
 	if got := c.inbox(bossName)[0].Withdrawn(); got == "" {
 		t.Error("after the upgrade, the question is not withdrawn")

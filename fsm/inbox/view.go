@@ -67,16 +67,20 @@ type OpenQuestions struct {
 	Read, Withdrawn int
 }
 
-// OpenQuestions returns up to limit questions of an inbox that somebody awaits. A finished agent has none.
-// The search ends after the given number and size of messages. Withdrawn questions do not count, because
-// they would hide the later ones.
+// OpenQuestions returns up to limit questions of an inbox that somebody awaits. From [table.Level11] on,
+// a finished agent has none. The search ends after the given number and size of messages. Withdrawn questions
+// do not count, because they would hide the later ones.
 func (c Inboxes) OpenQuestions(id hawser.AgentID, limit, messages, size int) (found OpenQuestions, err error) {
 	if box, _, err := c.storedInbox(id); err != nil || box.count == 0 {
 		return found, err
 	}
 	askers := c.askers(id.Namespace)
-	if recipient, err := askers.get(id.Name); err != nil || recipient.head != nil && recipient.head.HasFinished() {
+	recipient, err := askers.get(id.Name)
+	if err != nil {
 		return found, err
+	}
+	if c.State.Level >= table.Level11 && recipient.head != nil && recipient.head.HasFinished() {
+		return found, nil
 	}
 	scanErr := c.scanPending(id, 0, func(m numbered) bool {
 		found.Read++
