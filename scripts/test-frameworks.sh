@@ -45,13 +45,16 @@ pytest() { # ARGUMENTS
 		{ [ $? = 5 ] && [ "${MARKER:-}" = full ]; } # pytest's code 5 means that no test has the marker
 }
 
+# These tests of the adapters also import the server.
+with_server=(tests/frameworks/test_private_names.py tests/frameworks/test_released_adapters.py)
+
 test_adapters() { # with the newest Python, for which only the server lacks a library
 	local python=$newest_python tools= HAWSER_PYTHON
-	pytest tests/frameworks --ignore-glob 'tests/frameworks/test_server_*.py' --ignore tests/frameworks/test_private_names.py
+	pytest tests/frameworks --ignore-glob 'tests/frameworks/test_server_*.py' "${with_server[@]/#/--ignore=}"
 }
 
 test_server() {
-	pytest tests/frameworks/test_private_names.py $(cd python && ls tests/frameworks/test_server_*.py | grep -v test_server_sdk_suite.py)
+	pytest "${with_server[@]}" $(cd python && ls tests/frameworks/test_server_*.py | grep -v test_server_sdk_suite.py)
 }
 
 test_sdk() {
