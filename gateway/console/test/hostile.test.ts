@@ -44,8 +44,6 @@ after(async () => {
 const bytes = (value: unknown) => new TextEncoder().encode(typeof value === "string" ? value : JSON.stringify(value));
 /** Truncates a text and replaces its control characters, which nodes reject in short names. */
 const short = (text: string, length = 30) => text.replace(/\p{Cc}/gu, " ").slice(0, length);
-/** Returns a short text as the bytes of a header. */
-const header = (text: string) => Buffer.from(short(text)).toString("latin1");
 
 /** Creates an agent with hostile text in every field that accepts text. */
 async function make(name: string, text: string): Promise<void> {
@@ -61,7 +59,7 @@ async function make(name: string, text: string): Promise<void> {
   for (const state of [{ [text]: text }, { [text]: [text, { ["x".repeat(300)]: text }], __proto__: null, messages }]) {
     const headers = {
       "Hawser-Fence": claim.fence,
-      "Hawser-Instance": header(text),
+      "Hawser-Instance": short(text),
       "Hawser-Label": label,
       "Content-Type": "text/html",
     };
@@ -70,7 +68,7 @@ async function make(name: string, text: string): Promise<void> {
   const headers = { "Hawser-Fence": claim.fence };
   const query = { id: short(text), policy: "ask", description: short(text, 60) };
   await hawser.call("POST", `effects/${name}`, { query, headers });
-  await hawser.call("POST", `messages/${name}`, { body: bytes(text), headers: { "Hawser-Instance": header(text) } });
+  await hawser.call("POST", `messages/${name}`, { body: bytes(text), headers: { "Hawser-Instance": short(text) } });
   await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
 }
 
