@@ -26,7 +26,7 @@ export type { CreateOptions, TagOptions } from "./base/tags.js";
 export type { AgentInfo, Change, Diff, Version, VersionRef } from "./base/version.js";
 export type { Wake } from "./base/wake.js";
 export { Hawser, type HawserOptions } from "./client/client.js";
-export type { Changes, IfChanged, Recorded } from "./codec/recorded.js";
+export type { Changes, IfChanged, ParseIfChanged, Recorded } from "./codec/recorded.js";
 export type { StateOptions } from "./codec/schema.js";
 export type { ClaimOptions, HoldOptions, Lock, LockOptions } from "./leases/lease.js";
 export { Agent, type LoadOptions, Owned, type ReceiveOptions, type SaveOptions } from "./store/agent.js";
