@@ -90,10 +90,10 @@ func TestSend_AskerTimeout(t *testing.T) {
 			}
 			fence := fmt.Sprint("Asker-Fence: ", own.Fence().Token)
 			var sent struct {
-				Left *time.Duration `json:"timeout_ms"`
+				Left *int64 `json:"timeout_ms"`
 			}
 			a.call("POST", route, "Pay?", label, fence, "Asker-Timeout: 10000").want(t, 201, "").decode(t, &sent)
-			if sent.Left == nil || (*sent.Left*time.Millisecond).Round(time.Second) != want {
+			if sent.Left == nil || (time.Duration(*sent.Left)*time.Millisecond).Round(time.Second) != want {
 				t.Fatalf("got %+v, want %v", sent, want)
 			}
 			if want == 0 {

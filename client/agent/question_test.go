@@ -178,7 +178,8 @@ func TestTurn_AskAgainAfterTimeout(t *testing.T) {
 				return agent.Done
 			}
 			if timeouts++; timeouts == 2 {
-				if err := agent.Answer(ctx, c, "manager", waitingQuestions(t, c)[0].Number, []byte("yes")); err != nil {
+				question := waitingQuestions(t, c)[0] //nolint:contextcheck // the helper uses the test's context
+				if err := agent.Answer(ctx, c, "manager", question.Number, []byte("yes")); err != nil {
 					return err
 				}
 			}

@@ -172,13 +172,12 @@ const (
 	recipientTagged                        // created by the message, with the person's tag
 	recipientClaimed                       // has an owner, but no version
 	recipientStarted                       // has saved a state
-	recipientKinds
 )
 
 // generateDossier returns a dossier whose ticket goes back in the given way, which may be any number.
 func generateDossier(r *rand.Rand, way int) dossier {
 	d := dossier{lostTag: []string{"ticket/ID"}}
-	for _, kind := range r.Perm(int(recipientKinds)) {
+	for _, kind := range r.Perm(int(recipientStarted) + 1) {
 		d.recipients = append(d.recipients, recipientKind(kind))
 	}
 	ways := [][2]string{

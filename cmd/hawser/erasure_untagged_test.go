@@ -73,7 +73,7 @@ func (o operator) storeDossier(id string, d dossier) (want untagged) {
 			cmdtest.NoError(o.t, err)
 			o.t.Cleanup(func() { _ = claim.Release(context.WithoutCancel(ctx)) }) // the purge has ended the claim
 			want.Recipients = append(want.Recipients, name)
-		default:
+		case recipientUntagged:
 			want.Recipients = append(want.Recipients, name)
 		}
 		options = append(options, client.Emit(name, []byte("diagnosis"), create))
