@@ -68,6 +68,7 @@ func (c *collector) count() int {
 
 // Claim: a served step is not repeated while a consumer under Run stays full for a minute.
 func TestServe_WaitsForAConsumerUnderRun(t *testing.T) {
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		const senders = 12
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
@@ -306,6 +307,7 @@ func TestServe_SendersLetTheirHubRun(t *testing.T) {
 
 // Claim: senders free a limit that their hub waits for. They repeat no step while the hub could not use it.
 func TestServe_SendersFreeTheLimitOfTheirHub(t *testing.T) {
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		const senders, concurrency = 6, 2
 		f := startHubFleet(t, "chat/hub", senders)
@@ -412,6 +414,7 @@ func TestServe_NeverPostponesForAnotherPrefix(t *testing.T) {
 
 // Claim: a worker that stops while its saves wait reports no failure, and no effect runs again.
 func TestServe_StopsWhileAnInboxIsFull(t *testing.T) {
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		const senders = 5
 		f := startHubFleet(t, "chat/hub", senders)

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -69,6 +70,7 @@ func approve(ctx context.Context, t *agent.Turn[tally]) error {
 // Claim: a step asks without a claim, once even if it is repeated. The answer arrives once, as a message. A
 // person cannot answer after a withdrawal or a finish, and is told why.
 func TestTurn_SendQuestion(t *testing.T) {
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
 		createPerson(t, c)
