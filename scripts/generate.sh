@@ -50,9 +50,8 @@ job_api() { # the lists of the API, in internal/testutil/compat/api; ONLY select
 			PYTHONPATH=sdk/python/src "$python" -B sdk/python/tests/released.py
 			;;
 		typescript)
-			bash scripts/install-npm-packages.sh
 			for package in sdk/typescript sdk/typescript-*; do
-				(cd "$package" && npm run prepack && node ../typescript/dist/test/released.js --write)
+				(cd "$package" && bash ../../scripts/install-npm-packages.sh && npm run prepack && node ../typescript/dist/test/released.js --write)
 			done
 			;;
 		*)
