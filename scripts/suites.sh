@@ -194,7 +194,8 @@ job_served-upgrade() { # sleeping accounts vote after a rolling upgrade
 }
 
 job_interrupted-previous() { # the votes and runners of the previous release's clients on these nodes (needs Node.js)
-	CLIENTS=previous bash tests/interruptions/run.sh "$PYTHON_DIR" -k 'test_cell and (yes_ or no_ or run or serve)'
+	local unsent='step-errors or ReportStepError' # requests that those clients never send
+	CLIENTS=previous bash tests/interruptions/run.sh "$PYTHON_DIR" -k "test_cell and (yes_ or no_ or run or serve) and not ($unsent)"
 }
 
 job_stream-upgrade() { # streams of the previous release's Python and TypeScript through a rolling upgrade (needs Node.js)
