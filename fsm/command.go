@@ -133,6 +133,7 @@ var commandTypes = [...]struct {
 	88: {table.Level11, newCommand[claim.ReportStepError]},
 	89: {table.Level11, newCommand[history.SendTagging]},
 	90: {table.Level11, newCommand[Separate]},
+	91: {table.Level11, newCommand[twophase.SettleTxn]},
 }
 
 func newCommand[T any, P interface {

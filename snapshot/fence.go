@@ -32,10 +32,12 @@ func WithoutFences(item Item) Item {
 	case *Transaction:
 		older := *item
 		older.Undo = TxnUndo{}
+		older.Attempt = 0
 		return &older
 	case *Decision:
 		older := *item
 		older.Undo = TxnUndo{}
+		older.Attempt = 0
 		return &older
 	}
 	return WithoutSteps(item)

@@ -59,6 +59,10 @@ func NeedsSteps(item Item) bool {
 		return true
 	case *Inbox:
 		return item.FirstTags != ""
+	case *Transaction:
+		return item.Attempt != 0
+	case *Decision:
+		return item.Attempt != 0
 	}
 	return false
 }
@@ -74,6 +78,14 @@ func WithoutSteps(item Item) Item {
 		return &TxnLogMarker{Fences: true}
 	case *Inbox:
 		return &Inbox{ID: item.ID, Last: item.Last, Reset: item.Reset}
+	case *Transaction:
+		older := *item
+		older.Attempt = 0
+		return &older
+	case *Decision:
+		older := *item
+		older.Attempt = 0
+		return &older
 	}
 	return nil
 }

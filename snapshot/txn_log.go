@@ -100,6 +100,7 @@ func WithoutTxnLog(item Item) Item {
 		older := *item
 		older.Repeat = TxnRepeat{}
 		older.Undo = TxnUndo{}
+		older.Attempt = 0
 		return &older
 	}
 	return nil

@@ -104,6 +104,9 @@ type Transaction struct {
 	Repeat TxnRepeat
 	// Undo is zero below format 6.
 	Undo TxnUndo
+	// Attempt is the number that the leader has given the transaction. It is 0 below format 7, and if
+	// BegunAt identifies the attempt.
+	Attempt uint64
 }
 
 // Participant is an agent of a [Transaction].

@@ -107,7 +107,8 @@ func (t *Transaction) fields(f *fields) {
 	f.names(&t.ID.Namespace, &t.ID.ID)
 	hasRepeat := t.Repeat != TxnRepeat{}
 	hasUndo := t.Undo != TxnUndo{}
-	f.flags(&t.Past, &t.Manual, &hasRepeat, &hasUndo)
+	hasAttempt := t.Attempt != 0
+	f.flags(&t.Past, &t.Manual, &hasRepeat, &hasUndo, &hasAttempt)
 	f.Byte((*byte)(&t.State))
 	f.Raw(t.Digest[:])
 	f.Int63(&t.Begun, &t.Deadline, &t.Decided)
@@ -127,6 +128,10 @@ func (t *Transaction) fields(f *fields) {
 	}
 	if hasUndo {
 		t.Undo.fields(f)
+	}
+	if hasAttempt {
+		f.counters(&t.Attempt)
+		f.check(t.Attempt != 0, "its attempt is zero")
 	}
 	f.check(t.BegunAt > 0 && t.State.Decided() == (t.DecidedAt > 0), "its revisions do not fit its state")
 }

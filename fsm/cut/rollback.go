@@ -271,6 +271,9 @@ func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, e
 	if err != nil {
 		return 0, err
 	}
+	if c.State.Level >= table.Level11 {
+		s.a.CutVersion = res.Number
+	}
 	return res.Number, c.RecordRollback(s.a, res.Number, s.number)
 }
 

@@ -129,21 +129,8 @@ func (s *SaveAll) partialRetryError(results []table.Result) error {
 
 // execute saves all agents, unless a content cannot be stored.
 func (s *SaveAll) execute(c Histories, agents []*table.Agent, results []table.Result) (table.Result, error) {
-	contents, growths := make([]Stored, len(s.Saves)), make([]quota.Growth, len(s.Saves))
-	for i, save := range s.Saves {
-		var refusal, err error
-		if contents[i], refusal, err = c.Staged(save.Content); err == nil && refusal == nil && save.Base != nil {
-			_, _, refusal, err = c.checkDelta(agents[i], save, contents[i])
-		}
-		if err != nil {
-			return table.Result{}, err
-		}
-		if refusal != nil {
-			return c.Refuse(refusal)
-		}
-		growths[i] = quota.Growth{Agent: agents[i], Bytes: contents[i].Bytes}
-	}
-	if refusal, err := quota.Check(c.Tx, "save all", growths...); err != nil || refusal != nil {
+	contents, refusal, err := c.CheckContents("save all", agents, s.Saves)
+	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
 	for i, save := range s.Saves {
@@ -156,4 +143,34 @@ func (s *SaveAll) execute(c Histories, agents []*table.Agent, results []table.Re
 	res := c.Result()
 	res.Saves = results
 	return res, nil
+}
+
+// CheckContents returns the content of each save, or a refusal unless all of them can be stored together.
+// It changes nothing.
+func (c Histories) CheckContents(op string, agents []*table.Agent, saves []*Save) (contents []Stored, refusal, err error) {
+	contents = make([]Stored, len(saves))
+	growths := make([]quota.Growth, len(saves))
+	for i, save := range saves {
+		if contents[i], refusal, err = c.Staged(save.Content); err == nil && refusal == nil && save.Base != nil {
+			_, _, refusal, err = c.checkDelta(agents[i], save, contents[i])
+		}
+		if err != nil || refusal != nil {
+			return nil, refusal, err
+		}
+		growths[i] = quota.Growth{Agent: agents[i], Bytes: contents[i].Bytes}
+	}
+	refusal, err = quota.Check(c.Tx, op, growths...)
+	return contents, refusal, err
+}
+
+// Commit creates the version of a transaction, from a content that [Histories.CheckContents] has accepted.
+// The save must keep the agent's tags.
+func (c Histories) Commit(txn string, a *table.Agent, save *Save, content Stored) (table.Result, error) {
+	rec, refusal, err := save.StoreContent(c, a, content)
+	if err != nil || refusal != nil {
+		return table.Result{}, table.OrDamaged(err, "commit of agent "+a.ID.String())
+	}
+	rec.Kind = hawser.RequestTxn
+	rec.Txn = txn
+	return c.addVersion(a, rec, false, true)
 }

@@ -147,3 +147,19 @@ func (x Index) voteTime(a attempts, step *entry) int64 {
 	}
 	return at
 }
+
+// VotingPrefix returns the served prefix whose workers vote for an unclaimed agent, or "" if there is none.
+// head is the agent's newest version.
+func (x Index) VotingPrefix(id hawser.AgentID, head *table.VersionRecord) (string, error) {
+	r, isQueued, err := x.rulesOf(id, head)
+	if err != nil || !isQueued {
+		return "", err
+	}
+	if votes, err := x.wakesForVotes(id.Namespace, r); err != nil || !votes {
+		return "", err
+	}
+	if isQuarantined, err := x.IsServedInQuarantine(id); err != nil || isQuarantined {
+		return "", err
+	}
+	return r.prefix, nil
+}

@@ -86,6 +86,8 @@ type AgentRecord struct {
 	Steps Steps
 	// LastError is stored from [Level11] on.
 	LastError LastError
+	// CutVersion is the version that the latest rollback to a cut created, or 0. It is stored from [Level11] on.
+	CutVersion uint64
 }
 
 // HasPast reports whether the agent has ever used a version number.
@@ -112,7 +114,12 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Bool(&a.Fenced)
 	hasSteps := a.Steps != Steps{}
 	hasError := !a.LastError.IsZero()
-	Flags(f, &a.Busy, &a.Streaming, &a.Voting, &hasSteps, &hasError)
+	hasCut := a.CutVersion != 0
+	Flags(f, &a.Busy, &a.Streaming, &a.Voting, &hasSteps, &hasError, &hasCut)
+	if hasCut {
+		f.Uint(&a.CutVersion)
+		f.Check(a.CutVersion != 0 && a.CutVersion <= a.Head)
+	}
 	if hasSteps {
 		a.Steps.Fields(f)
 	}

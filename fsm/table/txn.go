@@ -41,7 +41,8 @@ type TxnRecord struct {
 	// the same ID.
 	Digest hawser.Hash
 	// BegunRev is the revision at which the transaction began, which orders the queues. It is 0 if
-	// the transaction does not exist. DecidedRev is the revision of the decision, or 0 while
+	// the transaction does not exist. For a transaction that has never had a record, it is the revision
+	// before the decision. DecidedRev is the revision of the decision, or 0 while
 	// undecided.
 	BegunRev, DecidedRev uint64
 	// Versions holds the version created for each participant, or 0.
@@ -55,7 +56,18 @@ type TxnRecord struct {
 	ReviewAt int64
 	// Step is the step that has begun the undecided transaction, or zero. It is stored from [Level11] on.
 	Step TxnStep
+	// Attempt is the number that the leader has given the transaction, or 0. It is stored from [Level11] on.
+	Attempt uint64
+	// InMemory has the bit 1<<i set if participant i voted in memory when the undecided transaction got its
+	// record. It is stored from [Level11] on.
+	InMemory uint64
 }
+
+// HeldUntil returns the time until which a request that the transaction has answered can be retried.
+func (t *TxnRecord) HeldUntil() int64 { return max(t.Deadline, t.Repeat.Joined) }
+
+// VotesInMemory reports whether participant i is marked in InMemory.
+func (t *TxnRecord) VotesInMemory(i int) bool { return t.InMemory&(1<<i) != 0 }
 
 // TxnUndo holds the data that matters once a rollback has undone a commit.
 type TxnUndo struct {
@@ -106,7 +118,8 @@ func (t *TxnRecord) Fields(f *Fields) {
 	f.String(&t.ID.Namespace, &t.ID.ID)
 	hasReview := t.ReviewAt != 0
 	hasStep := !t.Step.IsZero()
-	Flags(f, &t.Manual, &hasReview, &hasStep)
+	hasAttempt := t.Attempt != 0
+	Flags(f, &t.Manual, &hasReview, &hasStep, &hasAttempt)
 	f.Byte((*byte)(&t.State))
 	f.Raw(t.Digest[:])
 	f.Int63(&t.Begun, &t.Deadline, &t.Decided)
@@ -117,6 +130,10 @@ func (t *TxnRecord) Fields(f *Fields) {
 	if hasStep {
 		t.Step.Fields(f)
 		f.Check(!t.State.Decided())
+	}
+	if hasAttempt {
+		f.Uint(&t.Attempt, &t.InMemory)
+		f.Check(t.Attempt != 0 && (t.InMemory == 0 || !t.State.Decided()))
 	}
 	f.Uint(&t.BegunRev, &t.DecidedRev)
 	f.String(&t.Reason)

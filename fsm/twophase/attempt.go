@@ -3,28 +3,39 @@
 
 package twophase
 
-import "github.com/hawserdb/hawser/fsm/table"
+import (
+	"cmp"
+
+	"github.com/hawserdb/hawser/fsm/table"
+)
 
 // An ID can be used again after an abort. From [table.Level7] on, a vote, a decision or an
 // acknowledgement can therefore name its attempt, so that a delayed command cannot affect a later
-// attempt. An attempt is identified by the revision at which it began.
+// attempt. An attempt is identified by the number in its [Arrival], or else by the revision at which it began.
 
 // attemptOf returns the attempt for clients to name, or 0 if the cluster may not support that.
 func attemptOf(t *table.TxnRecord) uint64 {
 	if t.Repeat.IsZero() {
 		return 0
 	}
-	return t.BegunRev
+	return cmp.Or(t.Attempt, t.BegunRev)
 }
 
 // isAttempt reports whether a command with the given attempt refers to t. The value 0 matches any attempt.
-func isAttempt(t *table.TxnRecord, attempt uint64) bool { return attempt == 0 || attempt == t.BegunRev }
+func isAttempt(t *table.TxnRecord, attempt uint64) bool {
+	return attempt == 0 || attempt == cmp.Or(t.Attempt, t.BegunRev)
+}
 
 // flagAndAttempt codes a boolean field and an attempt. Without an attempt, the bytes are those of the
 // boolean alone.
 func flagAndAttempt(f *table.Fields, flag *bool, attempt *uint64) {
 	hasAttempt := *attempt != 0
-	if table.Flags(f, flag, &hasAttempt); hasAttempt {
+	table.Flags(f, flag, &hasAttempt)
+	optionalAttempt(f, hasAttempt, attempt)
+}
+
+func optionalAttempt(f *table.Fields, isSet bool, attempt *uint64) {
+	if isSet {
 		f.Uint(attempt)
 		f.Check(*attempt != 0)
 	}

@@ -35,6 +35,8 @@ type BeginTxn struct {
 	// Step, if not nil, lets the transaction commit once in all repeats of a step. It excludes Once and
 	// Deduplicate, and needs [table.Level11].
 	Step *StepCall
+	// Arrival is what the leader has noted when the request arrived. It needs [table.Level11].
+	Arrival Arrival
 }
 
 // TxnTask names a participant and the payload that the transaction sends to it.
@@ -48,7 +50,11 @@ type TxnTask struct {
 func (b *BeginTxn) Fields(f *table.Fields) {
 	f.Txn(&b.ID)
 	hasStep := b.Step != nil
-	table.Flags(f, &b.Manual, &b.Once, &b.Deduplicate, &hasStep)
+	hasArrival := b.Arrival.Attempt != 0
+	table.Flags(f, &b.Manual, &b.Once, &b.Deduplicate, &hasStep, &hasArrival)
+	if hasArrival {
+		b.Arrival.Fields(f)
+	}
 	if hasStep {
 		if f.Decoding() {
 			b.Step = new(StepCall)
@@ -65,7 +71,7 @@ func (b *BeginTxn) Fields(f *table.Fields) {
 
 // FieldLevel returns the feature level of the newest field that is set.
 func (b *BeginTxn) FieldLevel() uint32 {
-	if b.Deduplicate || b.Step != nil {
+	if b.Deduplicate || b.Step != nil || b.Arrival.Attempt != 0 {
 		return table.Level11
 	}
 	return level7If(b.Once)
@@ -83,6 +89,9 @@ func (b *BeginTxn) Traits() table.Traits {
 func (b *BeginTxn) check() error {
 	if !validTxn(b.ID) {
 		return table.Invalid(opBegin, "invalid transaction id")
+	}
+	if n := len(b.Arrival.Seen); n != 0 && n != len(b.Participants) {
+		return hawser.Errorf(hawser.CodeInvalid, opBegin, b.ID.String(), "invalid arrival")
 	}
 	if s := b.Step; s != nil {
 		_, epoch := hawser.SplitToken(s.Fence)
@@ -109,57 +118,103 @@ func (b *BeginTxn) digest() hawser.Hash {
 }
 
 // Apply begins a transaction. It checks, in this order: fields, generation, retry, step, deadline,
-// that the participants exist, and limits.
+// that the participants exist, and limits. It logs an abort instead if the transaction has ended since
+// its [Arrival].
 func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
+	begun, res, isAnswered, err := b.screen(c, nil)
+	if isAnswered || err != nil {
+		return res, err
+	}
+	if err := begun.takeID(c); err != nil {
+		return table.Result{}, err
+	}
+	return c.begun(b, begun.TxnRecord)
+}
+
+// newTxn is a transaction whose request has passed all checks. Nothing of it is stored yet.
+type newTxn struct {
+	table.TxnRecord
+	// usesPermit is set if a permit lets the ID commit once more.
+	usesPermit bool
+}
+
+// screen makes the checks of [BeginTxn.Apply]. It returns either a new transaction, or the command's result.
+// An abort gets the given notes.
+func (b *BeginTxn) screen(c Txns, notes []Note) (t newTxn, res table.Result, isAnswered bool, err error) {
+	refuse := func(refusal, err error) (newTxn, table.Result, bool, error) {
+		res, err := c.RefuseOr(refusal, err)
+		return newTxn{}, res, true, err
+	}
 	if err := b.check(); err != nil {
-		return c.Refuse(err)
+		return refuse(err, nil)
 	}
 	if g := b.Generation; g != 0 && g != c.State.Generation {
-		return c.Refuse(table.OtherGeneration(opBegin, b.ID.String(), g, c.State.Generation))
+		return refuse(table.OtherGeneration(opBegin, b.ID.String(), g, c.State.Generation), nil)
 	}
+	if t, res, isAnswered, err = b.answerEarlier(c); isAnswered || err != nil {
+		return t, res, true, err
+	}
+	var refusal error
+	if t.Txn, refusal = b.begin(b.Arrival.begunAt(c.State.Time)); refusal != nil {
+		return refuse(refusal, nil)
+	}
+	t.Versions = make([]uint64, len(b.Participants))
+	end, err := b.endSinceArrival(c)
+	if err != nil {
+		return refuse(nil, err)
+	}
+	if end != nil {
+		res, err = c.abortNew(&t, end, notes)
+		return t, res, true, err
+	}
+	if refusal, err = c.admit(b); err != nil || refusal != nil {
+		return refuse(refusal, err)
+	}
+	return t, res, false, nil
+}
+
+// answerEarlier answers a request that repeats an earlier transaction of its ID or its step. Otherwise it
+// returns the parts of the new transaction that identify the request.
+func (b *BeginTxn) answerEarlier(c Txns) (t newTxn, res table.Result, isAnswered bool, err error) {
 	live, err := c.Txn(b.ID)
 	if err == nil && live != nil && (b.isKeyedByID() || live.Digest == b.digest()) {
 		_, err = c.Step(live, txn.Expire{})
 	}
 	if err != nil {
-		return table.Result{}, err
+		return t, res, true, err
 	}
 	used, err := c.usesOf(b.ID)
 	if err != nil {
-		return table.Result{}, err
+		return t, res, true, err
 	}
-	rec := b.newRecord(c.State.Level, used.commit)
-	if res, isAnswered, err := b.answerUndone(c, &rec, &used); isAnswered || err != nil {
-		return res, err
+	t.TxnRecord = b.newRecord(c.State.Level, used)
+	if res, isAnswered, err = b.answerUndone(c, &t.TxnRecord, &used); isAnswered || err != nil {
+		return t, res, true, err
 	}
-	if res, isAnswered, err := b.answerRepeat(c, &rec, used); isAnswered || err != nil {
-		return res, err
+	if res, isAnswered, err = b.answerRepeat(c, &t.TxnRecord, used); isAnswered || err != nil {
+		return t, res, true, err
 	}
-	if b.Step != nil {
-		rec.Step = b.origin()
-		if res, isAnswered, err := b.answerStep(c, rec.Step); isAnswered || err != nil {
-			return res, err
-		}
+	if t.usesPermit = used.isPermitted; t.usesPermit {
+		t.Repeat.Once = b.Once || used.commit.Repeat.Once // the permit covers one commit, whoever asks
 	}
-	begun, refusal := b.begin(c.State.Time)
-	if refusal != nil {
-		return c.Refuse(refusal)
+	if b.Step == nil {
+		return t, res, false, nil
 	}
-	if refusal, err = c.admit(b); err != nil || refusal != nil {
-		return c.RefuseOr(refusal, err)
+	t.Step = b.Origin()
+	res, isAnswered, err = b.answerStep(c, t.Step)
+	return t, res, isAnswered, err
+}
+
+// takeID makes t the newest attempt of its step and of its ID.
+func (t *newTxn) takeID(c Txns) error {
+	if t.usesPermit {
+		c.Drop(pastKey(t.ID)) // see [Txns.Past]
 	}
-	if b.Step != nil {
-		if err := c.abortEarlier(rec.Step); err != nil {
-			return table.Result{}, err
-		}
+	if t.Step.IsZero() {
+		return nil
 	}
-	rec.Txn = begun
-	if used.isPermitted {
-		rec.Repeat.Once = b.Once || used.commit.Repeat.Once // the permit covers one commit, whoever asks
-		c.Drop(pastKey(b.ID))                               // see [Txns.Past]
-	}
-	return c.begun(b, rec)
+	return c.abortEarlier(t.Step)
 }
 
 // begin calls txn.Begin for the request.
@@ -206,7 +261,8 @@ func (c Txns) begun(b *BeginTxn, rec table.TxnRecord) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	rec.BegunRev, rec.Versions = c.State.Revision, make([]uint64, len(rec.Participants))
+	rec.BegunRev = c.State.Revision
+	rec.InMemory = b.Arrival.InMemory
 	t.TxnRecord, t.Changed = rec, true
 	for i, p := range b.Participants {
 		a, err := c.Agent(p.Agent)
@@ -230,7 +286,7 @@ func (c Txns) begun(b *BeginTxn, rec table.TxnRecord) (table.Result, error) {
 		c.Emit(hawser.Event{Kind: hawser.EventTxnBegun, Name: p.Agent, Txn: b.ID.ID})
 	}
 	c.PutListed(dueKey(t.Deadline, t.ID), []byte{table.StoredFormat})
-	if err := c.addToStep(t); err != nil {
+	if err := c.addToStep(t.Step, t); err != nil {
 		return table.Result{}, err
 	}
 	return c.txnResult(t), c.addToCounters(b.ID.Namespace, 1, 0)

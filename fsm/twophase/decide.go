@@ -47,6 +47,8 @@ type AcknowledgeTxn struct {
 	Generation uint64
 	// Attempt is as in [VoteTxn].
 	Attempt uint64
+	// IfUnowned, used instead of Fence, requires that the agent has no owner. It needs [table.Level11].
+	IfUnowned bool
 }
 
 // ResolveTxn acknowledges the decision on behalf of a participant that has no owner.
@@ -89,7 +91,9 @@ func (d *DecideTxn) FieldLevel() uint32 { return level7If(d.Attempt != 0) }
 func (a *AcknowledgeTxn) Fields(f *table.Fields) {
 	f.Txn(&a.ID)
 	f.Agent(&a.Agent)
-	flagAndAttempt(f, &a.Committed, &a.Attempt)
+	hasAttempt := a.Attempt != 0
+	table.Flags(f, &a.Committed, &hasAttempt, &a.IfUnowned)
+	optionalAttempt(f, hasAttempt, &a.Attempt)
 	f.Uint(&a.Fence, &a.Generation)
 }
 
@@ -97,7 +101,12 @@ func (a *AcknowledgeTxn) Fields(f *table.Fields) {
 func (a *AcknowledgeTxn) Traits() table.Traits { return table.Traits{Joins: &a.ID} }
 
 // FieldLevel returns the feature level of the newest field that is set.
-func (a *AcknowledgeTxn) FieldLevel() uint32 { return level7If(a.Attempt != 0) }
+func (a *AcknowledgeTxn) FieldLevel() uint32 {
+	if a.IfUnowned {
+		return table.Level11
+	}
+	return level7If(a.Attempt != 0)
+}
 
 // Fields implements [table.Record].
 func (q *ResolveTxn) Fields(f *table.Fields) {
@@ -197,7 +206,7 @@ func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	if _, refusal, err = c.Authorise("acknowledge", owner, claim.Authority{Fence: a.Fence}); err != nil || refusal != nil {
+	if _, refusal, err = c.Authorise("acknowledge", owner, claim.Authority{Fence: a.Fence, IfUnowned: a.IfUnowned}); err != nil || refusal != nil {
 		return c.resultOrRefusal(t, refusal, err)
 	}
 	if refusal, err = c.Step(t, txn.Acknowledge{Agent: a.Agent, Committed: a.Committed}); err != nil || refusal != nil {

@@ -40,11 +40,30 @@ type uses struct {
 	live *table.Txn
 	// commit and abort are the newest decisions of each kind. One of them may be the record of live.
 	commit, abort *table.TxnRecord
+	// recent is the newest transaction if that has had no record, and its request can still be retried.
+	// Its log entry then occupies the ID.
+	recent *table.TxnRecord
 	// isPermitted is set if a permit lets the current request commit the ID once more.
 	isPermitted bool
 }
 
-func (c Txns) usesOf(id hawser.TxnID) (u uses, err error) {
+func (c Txns) usesOf(id hawser.TxnID) (uses, error) {
+	u, err := c.findUses(id)
+	if t := u.newest(); u.live == nil && t != nil && t.Attempt != 0 && c.State.Time < t.HeldUntil() {
+		u.recent = t
+	}
+	return u, err
+}
+
+// isHeldByCommit reports whether a commit occupies the ID.
+func (u uses) isHeldByCommit() bool {
+	if u.live != nil {
+		return u.live.State == hawser.TxnCommitted
+	}
+	return u.recent != nil && u.recent.State == hawser.TxnCommitted
+}
+
+func (c Txns) findUses(id hawser.TxnID) (u uses, err error) {
 	if u.live, err = c.Txn(id); err != nil || c.State.Level < table.Level7 {
 		return u, err
 	}

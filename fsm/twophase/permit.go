@@ -111,12 +111,11 @@ func (b *BeginTxn) answerUndone(c Txns, asked *table.TxnRecord, used *uses) (res
 	case !newest.Undo.Permitted || !isAllUndone:
 		return res, false, nil
 	}
-	hasRecord := used.live != nil && used.live.State == hawser.TxnCommitted
 	switch {
-	case hasRecord && used.live.Kept():
+	case used.live != nil && used.live.Kept():
 		res, err = c.Refuse(hawser.Errorf(hawser.CodeTxnUndone, opBegin, b.ID.String(),
 			`the undone commit was resolved manually, and occupies this id until you run "%s"`, suggestFor("hawser txn forget", b.ID)))
-	case hasRecord || b.Deadline <= newest.Repeat.Joined:
+	case used.isHeldByCommit() || b.Deadline <= newest.Repeat.Joined:
 		res, err = c.Refuse(b.inUse("an undone commit", newest))
 	default:
 		used.isPermitted = true

@@ -28,14 +28,17 @@ func (b *BeginTxn) sortedParticipants() []TxnTask {
 // isKeyedByID reports whether requests with the ID and other deadlines are repeats of this request.
 func (b *BeginTxn) isKeyedByID() bool { return b.Once || b.Deduplicate }
 
-// newRecord returns the parts of a record that identify the request. commit is the ID's newest commit,
-// or nil.
-func (b *BeginTxn) newRecord(level uint32, commit *table.TxnRecord) table.TxnRecord {
-	rec := table.TxnRecord{Digest: b.digest()}
+// newRecord returns the parts of a record that identify the request.
+func (b *BeginTxn) newRecord(level uint32, used uses) table.TxnRecord {
+	rec := table.TxnRecord{Digest: b.digest(), Attempt: b.Arrival.Attempt}
 	if level < table.Level7 {
 		return rec
 	}
 	rec.Repeat = table.TxnRepeat{Content: b.content(), Once: b.Once}
+	if used.recent != nil { // the new transaction hides that abort, so it must keep late copies of its request from beginning
+		rec.Repeat.Joined = used.recent.HeldUntil()
+	}
+	commit := used.commit
 	if commit != nil {
 		rec.Repeat.EarlierCommits = commit.Repeat.EarlierCommits + 1
 	}
@@ -54,7 +57,7 @@ func (b *BeginTxn) newRecord(level uint32, commit *table.TxnRecord) table.TxnRec
 //	an abort that the request waited for      that abort
 //	a commit in effect, with Deduplicate      that commit, or a mismatch for other content
 //	an undone commit, with Deduplicate        the ID is still in use, if that commit is recent
-//	a recent abort, with Once or Deduplicate  the ID is still in use
+//	a recent abort, with Once or Deduplicate  the ID is still in use, unless that abort has had no record
 //	none that occupies the ID                 none: the request begins a transaction
 //	undecided, with equal content             that transaction, if both have Once, or with Deduplicate
 //	any other                                 a mismatch
@@ -82,14 +85,20 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 		res, err = c.Refuse(b.inUse("an undone commit", used.commit))
 	case b.isKeyedByID() && used.isHeldByAbort(b.Deadline):
 		res, err = c.Refuse(b.inUse("an aborted attempt", used.abort))
-	case live == nil:
+	case live == nil && (used.recent == nil || b.mayFollow(used.recent)):
 		return res, false, nil
-	case isEqual(&live.TxnRecord):
+	case live != nil && isEqual(&live.TxnRecord):
 		res, err = b.join(c, live)
 	default:
 		res, err = c.Refuse(b.mismatch("a transaction with this id has different participants, payloads or deadline"))
 	}
 	return res, true, err
+}
+
+// mayFollow reports whether the request may begin although the decided transaction t has had no record, and
+// its request can still be retried.
+func (b *BeginTxn) mayFollow(t *table.TxnRecord) bool {
+	return b.isKeyedByID() && t.State == hawser.TxnAborted
 }
 
 // checkCommits returns, for a request with Deduplicate, the ID's newest commit that is in effect. If there
@@ -110,8 +119,7 @@ func (b *BeginTxn) checkCommits(c Txns, used uses) (inEffect *table.TxnRecord, i
 			return t, false, err
 		}
 	}
-	hasRecord := used.live != nil && used.live.State == hawser.TxnCommitted
-	return nil, hasRecord || b.Deadline <= used.commit.Repeat.Joined, nil
+	return nil, used.isHeldByCommit() || b.Deadline <= used.commit.Repeat.Joined, nil
 }
 
 // isHeldByAbort reports whether an abort keeps a request with the given deadline from beginning. That
@@ -128,7 +136,7 @@ func (u uses) isHeldByAbort(deadline int64) bool {
 func (b *BeginTxn) inUse(what string, t *table.TxnRecord) error {
 	return hawser.Errorf(hawser.CodeTxnLocked, opBegin, b.ID.String(),
 		"%s occupies this id until %s, and until its participants have acknowledged the decision; retry then with a new deadline",
-		what, table.Unix(max(t.Deadline, t.Repeat.Joined)).Format(time.RFC3339)).WithReason(hawser.ReasonTxnIDInUse)
+		what, table.Unix(t.HeldUntil()).Format(time.RFC3339)).WithReason(hawser.ReasonTxnIDInUse)
 }
 
 func (b *BeginTxn) mismatch(why string) error {

@@ -57,7 +57,7 @@ func (c Txns) stallOf(t *table.Txn) (no txn.Ballot, isStalled bool, err error) {
 			return no, false, err
 		}
 		if !isQuarantined {
-			blocksOthers = blocksOthers || (a.Turn == t.BegunRev && a.Queued > 1)
+			blocksOthers = blocksOthers || (a.Turn == t.BegunRev && a.Queued > 1 && !t.VotesInMemory(i))
 		} else if p.Vote == hawser.VoteNone {
 			quarantined = p.Agent
 		}
@@ -82,14 +82,15 @@ func (c Txns) isQuarantined(a *table.Agent) (bool, error) {
 }
 
 // noteLeaving updates the stall of an agent whose queue the decided transaction t is leaving. The agent
-// becomes overloaded if t has timed out without its vote.
+// becomes overloaded if t has timed out without its stored vote.
 func (c Txns) noteLeaving(t *table.Txn, a *table.Agent) {
 	if a.Queued == 0 || c.State.Level < table.Level10 {
 		a.Stall = table.Stall{}
 		return
 	}
-	vote := t.Participants[t.Participant(a.ID)].Vote
-	if vote == hawser.VoteNone && t.Decided >= t.Deadline {
+	i := t.Participant(a.ID)
+	vote := t.Participants[i].Vote
+	if vote == hawser.VoteNone && t.Decided >= t.Deadline && !t.VotesInMemory(i) {
 		a.Stall.Margin = marginOf(t)
 		a.Stall.OverloadedUntil = c.State.Time + a.Stall.Margin
 	}

@@ -40,8 +40,8 @@ func (s *StepCall) Fields(f *table.Fields) {
 	f.Uint(&s.Occurrence)
 }
 
-// origin returns the step of a request that has one.
-func (b *BeginTxn) origin() table.TxnStep {
+// Origin returns the step of a request that has one.
+func (b *BeginTxn) Origin() table.TxnStep {
 	request := table.Encode(nil, &BeginTxn{Participants: b.sortedParticipants()})
 	call := sha256.Sum256(binary.AppendUvarint(request, b.Step.Occurrence))
 	_, epoch := hawser.SplitToken(b.Step.Fence)
@@ -119,16 +119,16 @@ func (c Txns) abortEarlier(from table.TxnStep) error {
 	return err
 }
 
-// addToStep adds a transaction that has just begun to the entries of its step, if it has one.
-func (c Txns) addToStep(t *table.Txn) error {
-	if t.Step.IsZero() {
+// addToStep adds a transaction that has just begun, or that has committed without a record, to the entries of its step, if it has one.
+func (c Txns) addToStep(from table.TxnStep, t *table.Txn) error {
+	if from.IsZero() {
 		return nil
 	}
-	a, err := c.Agent(t.Step.Agent)
+	a, err := c.Agent(from.Agent)
 	if err != nil {
 		return err
 	}
-	c.Steps.Add(a, t.Step.Key, &t.TxnRecord)
+	c.Steps.Add(a, from.Key, &t.TxnRecord)
 	return nil
 }
 

@@ -87,6 +87,7 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 		c.PutListed(dueKey(t.Deadline, t.ID), []byte{table.StoredFormat})
 	}
 	if decided {
+		t.InMemory = 0
 		return c.recordDecision(t)
 	}
 	return nil

@@ -133,7 +133,7 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	staged := &table.StagedVote{Txn: v.ID.ID}
 	if v.State != nil {
-		if staged.Version, refusal, err = c.stage(a, v, ballot.Epoch); err != nil || refusal != nil {
+		if staged.Version, refusal, err = c.stage(v.ID, a, v.State, ballot.Epoch); err != nil || refusal != nil {
 			return c.refuseTxn(t, refusal, err)
 		}
 	}
@@ -169,38 +169,48 @@ func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err 
 	if t.State != hawser.TxnPending {
 		return nil, nil // skip the remaining checks, because txn.Step rejects a vote in a transaction that is no longer pending
 	}
-	switch {
-	case a.Turn != t.BegunRev && v.Yes: // a no vote need not wait for its turn
-		first, err := c.turnOf(a)
-		if err != nil {
-			return nil, err
+	if v.Yes { // a no vote need not wait for its turn
+		if refusal, err := c.checkTurn(t, a); err != nil || refusal != nil {
+			return refusal, err
 		}
-		return &hawser.TxnLockedError{Agent: v.Agent, Txn: first.ID, Deadline: table.Unix(first.Deadline)}, nil
-	case v.State != nil && *v.State.Expect != a.Live:
-		res, err := c.Conflict(a, v.State.Expect)
-		return res.Err, err
 	}
-	return nil, nil
+	if v.State == nil || *v.State.Expect == a.Live {
+		return nil, nil
+	}
+	res, err := c.Conflict(a, v.State.Expect)
+	return res.Err, err
+}
+
+// checkTurn refuses to store a yes unless t is first in the agent's queue.
+func (c Txns) checkTurn(t *table.Txn, a *table.Agent) (refusal, err error) {
+	if a.Turn == t.BegunRev {
+		return nil, nil
+	}
+	first, err := c.turnOf(a)
+	if err != nil {
+		return nil, err
+	}
+	return &hawser.TxnLockedError{Agent: a.ID, Txn: first.ID, Deadline: table.Unix(first.Deadline)}, nil
 }
 
 // stage stores the state that a yes vote carries. Only the vote refers to the stored keyframe or
 // delta.
-func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.VersionRecord, refusal, err error) {
-	tally, err := c.counters(v.ID.Namespace)
+func (c Txns) stage(id hawser.TxnID, a *table.Agent, state *history.Save, epoch uint64) (rec *table.VersionRecord, refusal, err error) {
+	tally, err := c.counters(id.Namespace)
 	if err != nil {
 		return nil, nil, err
 	}
-	content, refusal, err := c.Staged(v.State.Content)
+	content, refusal, err := c.Staged(state.Content)
 	if err != nil || refusal != nil {
 		return nil, refusal, err
 	}
 	if tally.staged+content.Bytes > maxVotes {
-		return nil, hawser.Errorf(hawser.CodeOverloaded, "vote", v.ID.String(), "pending votes in the namespace have staged %d bytes; retry later", tally.staged), nil
+		return nil, hawser.Errorf(hawser.CodeOverloaded, "vote", id.String(), "pending votes in the namespace have staged %d bytes; retry later", tally.staged), nil
 	}
-	if rec, refusal, err = v.State.StoreContent(c.Histories, a, content); err != nil || refusal != nil {
+	if rec, refusal, err = state.StoreContent(c.Histories, a, content); err != nil || refusal != nil {
 		return nil, refusal, err
 	}
-	rec.Kind, rec.Epoch, rec.Txn = hawser.RequestTxn, epoch, v.ID.ID
+	rec.Kind, rec.Epoch, rec.Txn = hawser.RequestTxn, epoch, id.ID
 	rec.Number, rec.State, rec.Parent = a.Head+1, hawser.VersionLive, a.Live
 	return rec, nil, nil
 }

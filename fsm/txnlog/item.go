@@ -15,7 +15,7 @@ func ItemOf(t *table.TxnRecord, past bool) *snapshot.Transaction {
 	item := &snapshot.Transaction{
 		ID: t.ID, Past: past, Manual: t.Manual, State: t.State, Digest: t.Digest, Begun: t.Begun, Deadline: t.Deadline, Decided: t.Decided,
 		BegunAt: t.BegunRev, DecidedAt: t.DecidedRev, Reason: t.Reason, Participants: make([]snapshot.Participant, len(t.Participants)),
-		Repeat: snapshot.TxnRepeat(t.Repeat), Undo: snapshot.TxnUndo(t.Undo),
+		Repeat: snapshot.TxnRepeat(t.Repeat), Undo: snapshot.TxnUndo(t.Undo), Attempt: t.Attempt,
 	}
 	for i := range t.Participants {
 		p := &t.Participants[i]
@@ -32,6 +32,7 @@ func RecordOf(item *snapshot.Transaction) table.TxnRecord {
 	t := table.TxnRecord{
 		ID: item.ID, Manual: item.Manual, Begun: item.Begun, Deadline: item.Deadline, State: item.State, Decided: item.Decided, Reason: item.Reason,
 		Digest: item.Digest, BegunRev: item.BegunAt, DecidedRev: item.DecidedAt, Repeat: table.TxnRepeat(item.Repeat), Undo: table.TxnUndo(item.Undo),
+		Attempt: item.Attempt,
 	}
 	for _, p := range item.Participants {
 		t.Versions = append(t.Versions, p.Version)

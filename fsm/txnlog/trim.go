@@ -15,7 +15,8 @@ const maxLogTrim = 256
 
 // Trim removes the expired items of a namespace's log. If there are none, it removes the oldest
 // unprotected entries until the log is within its size limit. Result.More is set if work remains.
-// Nothing expires while retention is paused.
+// Nothing expires while retention is paused. An entry that takes the place of a record stays, with all later
+// items, until its request can no longer be retried.
 type Trim struct{ Namespace string }
 
 // Fields implements [table.Record].
@@ -30,14 +31,15 @@ func (t *Trim) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
+	isHeld := false
 	switch {
 	case l.IsExpired(l.oldest, &tx.State):
-		err = l.expire()
+		isHeld, err = l.expire()
 	case l.mustEvict():
-		err = l.evict()
+		isHeld, err = l.evict()
 	}
 	res := tx.Result()
-	res.More = l.needsTrim(&tx.State)
+	res.More = !isHeld && l.needsTrim(&tx.State)
 	return res, err
 }
 
@@ -50,21 +52,16 @@ func (h *Header) mustEvict() bool { return h.Bytes > max(h.MaxBytes, h.Protected
 
 func (h *Header) needsTrim(s *table.State) bool { return h.IsExpired(h.oldest, s) || h.mustEvict() }
 
-func (l Log) expire() (err error) {
-	l.oldest, err = l.removeWhile(itemList(l.Namespace), l.oldest, func(p Position) bool { return l.IsExpired(p.time(), &l.tx.State) })
+func (l Log) expire() (isHeld bool, err error) {
+	l.oldest, isHeld, err = l.removeWhile(itemList(l.Namespace), l.oldest, func(p Position) bool { return l.IsExpired(p.time(), &l.tx.State) }, nil)
 	l.oldestUnprotected = max(l.oldestUnprotected, l.oldest)
-	return err
+	return isHeld, err
 }
 
-func (l Log) evict() (err error) {
-	l.oldestUnprotected, err = l.removeWhile(unprotectedList(l.Namespace), l.oldestUnprotected, func(p Position) bool {
-		if !l.mustEvict() {
-			return false
-		}
-		l.Evicted = max(l.Evicted, p.time())
-		return true
-	})
-	return err
+func (l Log) evict() (isHeld bool, err error) {
+	isDue := func(Position) bool { return l.mustEvict() }
+	l.oldestUnprotected, isHeld, err = l.removeWhile(unprotectedList(l.Namespace), l.oldestUnprotected, isDue, &l.Evicted)
+	return isHeld, err
 }
 
 // listedItem is an element of a list of positions.
@@ -74,43 +71,54 @@ type listedItem struct {
 }
 
 // removeWhile removes the first items of a list, which has none before the time from, for as long as
-// isDue returns true. It returns the time of the first remaining item, or the max time if none remains.
-func (l Log) removeWhile(list []byte, from int64, isDue func(Position) bool) (int64, error) {
+// isDue returns true. It returns the time of the first remaining item, or the max time if none remains, and
+// reports whether that item is due but held. It raises *newest, unless newest is nil, to each removed time.
+func (l Log) removeWhile(list []byte, from int64, isDue func(Position) bool, newest *int64) (first int64, isHeld bool, err error) {
 	var items []listedItem
 	if err := l.tx.Scan(PositionAt(from).keyIn(list), table.KeyAfter(list), func(key, value []byte) (bool, error) {
 		p, err := parsePosition(key[len(list):])
 		items = append(items, listedItem{p, bytes.Clone(value)})
 		return len(items) <= maxLogTrim, err
 	}); err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	l.Changed = true
 	for i, item := range items {
 		if i == maxLogTrim || !isDue(item.at) {
-			return item.at.time(), nil
+			return item.at.time(), false, nil
 		}
-		if err := l.removeItem(item); err != nil {
-			return 0, err
+		if isHeld, err := l.removeItem(item); isHeld || err != nil {
+			return item.at.time(), isHeld, err
+		}
+		if newest != nil {
+			*newest = max(*newest, item.at.time())
 		}
 	}
-	return math.MaxInt64, nil
+	return math.MaxInt64, false, nil
 }
 
-func (l Log) removeItem(item listedItem) error {
+// removeItem removes an item, unless it is an entry without which a retry could commit again.
+func (l Log) removeItem(item listedItem) (isHeld bool, err error) {
 	if item.at.begun() == 0 {
 		r, err := table.Parse[Rollback](item.value)
 		if err != nil {
-			return l.damaged()
+			return false, l.damaged()
 		}
 		l.removeRollback(r)
-		return nil
+		return false, nil
 	}
 	t, err := l.indexed(item.at)
 	if err != nil {
-		return err
+		return false, err
+	}
+	if t.Attempt != 0 && l.tx.State.Time < t.HeldUntil() {
+		live, err := l.tx.Txn(t.ID)
+		if err != nil || live == nil || live.Attempt != t.Attempt {
+			return true, err
+		}
 	}
 	l.Since = max(l.Since, t.Decided+1)
-	return l.remove(t)
+	return false, l.remove(t)
 }
 
 // Due lists the namespaces whose logs need a [Trim] at the cluster time now. tx must belong to a view.
