@@ -49,6 +49,7 @@ func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet boo
 	defer a.unlock()
 	req := a.saveRequest(&o)
 	req.Vote = &hawserv1.StagedVote{Txn: txn, Quiet: quiet, Attempt: o.txnAttempt}
+	wire.SetAsk(ctx, req.GetVote())
 	out := a.outgoing(ctx, state, &o)
 	if err := o.checkHash(a.id, out); err != nil {
 		return err

@@ -24,11 +24,14 @@ func (n *Node) startJobs() {
 	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().Due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
 	n.alerts.Tokens, n.alerts.Pacer, n.webhook.File = n.guard.ExpiringTokens, &n.machine.Disk().Pacer, n.cfg.WebhookFile
 	n.alerts.Waits = n.health
+	n.alerts.HasVoter = n.coordinator.HasWorker
+	n.coordinator.Start = n.proposer.Start
 	n.jobs = leader.Start(leader.Config{
 		Await: n.proposer.AwaitTerm, Submit: n.proposer.Submit, View: n.machine.View, Now: n.now, NextJump: n.testClock.nextJump, Logger: n.log,
 	}, leader.Jobs{
 		"janitor":  n.janitor.Run,
-		"sweeper":  gc.Sweep,
+		"sweeper":  gc.SweepAfter(n.coordinator.Tick),
+		"commit":   n.coordinator.Run,
 		"streams":  gc.ExpireStreams,
 		"txnlog":   gc.TrimTxnLogs,
 		"handover": n.transferWhenSlow,

@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/failover"
 	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/cluster/leader/alert"
+	"github.com/hawserdb/hawser/cluster/leader/commit"
 	"github.com/hawserdb/hawser/cluster/leader/dispatch"
 	"github.com/hawserdb/hawser/cluster/leader/gc"
 	"github.com/hawserdb/hawser/cluster/leader/health"
@@ -139,6 +140,8 @@ type Node struct {
 	gate *scrub.Gate
 	// dispatcher gives due agents to waiting workers while the node leads.
 	dispatcher dispatch.Dispatcher
+	// coordinator collects the votes of transactions while the node leads.
+	coordinator commit.Coordinator
 	// While the node leads, the field alerts raises signals, and the field webhook posts those
 	// signals to the configured URL.
 	alerts  alert.Finder

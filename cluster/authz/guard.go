@@ -48,6 +48,8 @@ type Guard struct {
 	current   atomic.Pointer[policy]
 	freshness freshness
 	denied    deniedCallers
+	// changes counts the calls of Reload.
+	changes atomic.Uint64
 	// required is set if the node must not serve without access control.
 	required atomic.Bool
 
@@ -71,6 +73,7 @@ func (g *Guard) Reload() error {
 	if err := g.load(time.Now()); err != nil {
 		return err
 	}
+	g.changes.Add(1)
 	g.endForbiddenStreams(false)
 	return nil
 }

@@ -184,3 +184,18 @@ func (g *Guard) IsOwn(ctx context.Context) func(owner string) bool {
 	}
 	return func(string) bool { return true }
 }
+
+// CheckWrite returns an error unless the latest rules let the caller write an agent, and those under its name.
+// A call that serves several agents uses it to reject only one of them.
+func (g *Guard) CheckWrite(ctx context.Context, id hawser.AgentID) error {
+	c, p := callerOf(ctx), g.current.Load()
+	if c == nil || c.row == nil || !p.enforced {
+		return nil
+	}
+	q := permissionCheck{rules: p.rules, identity: c.Identity, row: c.row}
+	q.need(auth.Write, id.Namespace, id.Name)
+	return q.err
+}
+
+// Changes returns a number that rises after each change of the rules or the tokens.
+func (g *Guard) Changes() uint64 { return g.changes.Load() }

@@ -214,6 +214,9 @@ var Table = []Row{
 		}
 	}),
 	transactionRow[*hawserv1.DecideRequest](hawserv1.Transactions_Decide_FullMethodName, auth.Write, "each participant"),
+	on(hawserv1.Transactions_ExchangeVotes_FullMethodName, auth.Write, "each agent, and all agents under each prefix, for which the call votes", func(q *permissionCheck, r *hawserv1.ExchangeVotesRequest) {
+		q.somewhere(auth.Write, inNamespace(r.GetNamespace())) // the handler calls [Guard.CheckWrite]
+	}).forSome(ofNamespace),
 	agentRow[*hawserv1.ParticipateRequest](hawserv1.Transactions_Participate_FullMethodName, auth.Read),
 	agentRow[*hawserv1.VoteRequest](hawserv1.Transactions_Vote_FullMethodName, auth.Write),
 	agentRow[*hawserv1.AcknowledgeRequest](hawserv1.Transactions_Acknowledge_FullMethodName, auth.Write),

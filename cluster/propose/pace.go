@@ -58,7 +58,7 @@ func (p *pacer) answer(proposals []*proposal, results []fsm.Result, maxWait time
 		}
 	}
 	probe := voter
-	if !proposals[0].isLast {
+	if !proposals[0].isLast || probe.IsZero() {
 		probe = proposals[0].agent
 	}
 	switch {

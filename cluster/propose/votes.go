@@ -4,6 +4,7 @@
 package propose
 
 import (
+	"math/bits"
 	"strings"
 	"sync"
 	"time"
@@ -38,7 +39,7 @@ func (b *voteTracker) canDelay(c fsm.Command) bool {
 		if b.missing == nil || len(b.missing) >= maxTrackedTxns {
 			b.missing = make(map[hawser.TxnID]int)
 		}
-		b.missing[c.ID] = len(c.Participants)
+		b.missing[c.ID] = len(c.Participants) - bits.OnesCount64(c.Arrival.InMemory)
 	case *twophase.VoteTxn:
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -47,6 +48,12 @@ func (b *voteTracker) canDelay(c fsm.Command) bool {
 			return true
 		}
 		delete(b.missing, c.ID)
+	case *twophase.SettleTxn:
+		if c.Begin == nil {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			delete(b.missing, c.ID)
+		}
 	}
 	return false
 }

@@ -156,15 +156,29 @@ func (k *Limiter) Take(ctx context.Context, method string, req any) (Reservation
 	if k.onlySaves {
 		return Reservation{savers: meters, req: req}, nil
 	}
-	requests := 1
-	if wire.IsCounted(ctx) {
-		requests = 0
-	}
+	requests := requestsIn(ctx, req)
 	if err := take(meters, requests, size(req)); err != nil {
 		refundSaves(meters, req)
 		return Reservation{}, err
 	}
 	return Reservation{meters: meters, savers: meters, req: req, requests: requests}, nil
+}
+
+// requestsIn returns the number of requests for which a call counts. A voting session counts only its ballots,
+// because its other requests are not the program's.
+func requestsIn(ctx context.Context, req any) (n int) {
+	if r, ok := req.(*hawserv1.ExchangeVotesRequest); ok {
+		for _, m := range r.GetMessages() {
+			if m.GetBallot() != nil {
+				n++
+			}
+		}
+		return n
+	}
+	if wire.IsCounted(ctx) {
+		return 0
+	}
+	return 1
 }
 
 // Answer counts the size of the call's response against the traffic limits.

@@ -22,6 +22,7 @@ func (b *Backend) markVoteWait(ctx context.Context, view *fsm.View, h *hawser.In
 	if err != nil || work.Turn == nil {
 		return err
 	}
+	b.Coordinator.Describe(work.Turn)
 	var missing []hawser.AgentID
 	for _, p := range work.Turn.Participants {
 		if p.Vote == hawser.VoteNone {

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/leader/commit"
 	"github.com/hawserdb/hawser/cluster/leader/dispatch"
 	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/cluster/leader/lease"
@@ -70,6 +71,8 @@ type Backend struct {
 	Streams *streams.Hub
 	// Dispatcher gives due agents to waiting workers while the node is the leader.
 	Dispatcher *dispatch.Dispatcher
+	// Coordinator collects the votes of transactions while the node is the leader.
+	Coordinator *commit.Coordinator
 	// Leader returns the leader and its client address, if known.
 	Leader func() wire.Leader
 	// Now returns the node's view of the cluster time. It may lag on a follower.
@@ -111,6 +114,7 @@ type Backend struct {
 	leaderTimeouts *leaderTimeouts
 	scheduler      *uploadScheduler
 	staging        *flowcontrol.FairSemaphore
+	patched        *patchedStates
 }
 
 // Disk is a node's disk usage in bytes.
@@ -182,6 +186,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 // Start makes the Service accept calls, unless Stop was called.
 func (s *Service) Start(b *Backend) {
 	b.leaderTimeouts, b.scheduler, b.staging = new(leaderTimeouts), newUploadScheduler(), flowcontrol.NewFairSemaphore(history.MaxStaged, 1)
+	b.patched = new(patchedStates)
 	s.backend.Store(b)
 	if s.stopped.Load() {
 		s.backend.Store(nil)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -139,8 +140,7 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 	return route(ctx, b, leaderCall[*hawserv1.TransactResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.TransactResponse, error) {
-			command.Deduplicate = command.Deduplicate && b.Machine.Info().Level >= table.Level11
-			result, err := b.submit(ctx, command)
+			result, err := b.beginLocally(ctx, command)
 			if err != nil {
 				return nil, err
 			}
@@ -157,6 +157,18 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 		},
 		unknown: func(cause error) error { return &hawser.UnknownTxnError{ID: command.ID, Err: cause} },
 	})
+}
+
+// beginLocally returns when a transaction is decided or has a record. This node believes that it is the leader.
+func (b *Backend) beginLocally(ctx context.Context, command *twophase.BeginTxn) (fsm.Result, error) {
+	if b.Machine.Info().Level < table.Level11 {
+		command.Deduplicate = false
+		return b.submit(ctx, command)
+	}
+	if err := b.Access.Submit(ctx, command); err != nil {
+		return fsm.Result{}, err
+	}
+	return b.Coordinator.Begin(ctx, *command, b.submit)
 }
 
 // streamDecision streams the state of a transaction until the transaction is decided. If there is
@@ -335,8 +347,23 @@ func (s *Service) Decide(ctx context.Context, r *hawserv1.DecideRequest) (*hawse
 		return nil, err
 	}
 	c := &twophase.DecideTxn{ID: id, Commit: r.GetCommit(), Reason: r.GetReason(), Generation: r.GetGeneration(), Attempt: r.GetAttempt()}
-	return executeTxn(ctx, s, r, "decide", id, c, func(h *hawserv1.Header, t *hawserv1.Transaction) *hawserv1.DecideResponse {
-		return &hawserv1.DecideResponse{Header: h, Transaction: t}
+	b, err := s.open()
+	if err != nil {
+		return nil, err
+	}
+	return route(audit.SourceFor(ctx, c), b, leaderCall[*hawserv1.DecideResponse]{
+		request: r, unknown: outcomeUnknown("decide", id.String(), adviceSafeToRetry),
+		local: func(ctx context.Context, _ uint32) (*hawserv1.DecideResponse, error) {
+			term, err := b.expose(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			result, err := b.submit(ctx, c)
+			if err != nil {
+				return nil, b.confirmMissing(term, err)
+			}
+			return &hawserv1.DecideResponse{Header: b.headerAfter(result), Transaction: wire.TxnToProto(*result.Txn)}, nil
+		},
 	})
 }
 
@@ -364,45 +391,5 @@ func (s *Service) Forget(ctx context.Context, r *hawserv1.ForgetRequest) (*hawse
 	c := &twophase.ForgetTxn{ID: id, Generation: r.GetGeneration()}
 	return executeTxn(ctx, s, r, "forget", id, c, func(h *hawserv1.Header, _ *hawserv1.Transaction) *hawserv1.ForgetResponse {
 		return &hawserv1.ForgetResponse{Header: h}
-	})
-}
-
-// ShowTransaction implements hawserv1.TransactionsServer.
-func (s *Service) ShowTransaction(ctx context.Context, r *hawserv1.ShowTransactionRequest) (*hawserv1.ShowTransactionResponse, error) {
-	id, err := wire.TxnIDFromProto(r.GetId())
-	if err != nil {
-		return nil, err
-	}
-	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ShowTransactionResponse, error) {
-		find := q.Txns().Lookup
-		if r.GetPast() {
-			find = q.Txns().Past
-		}
-		t, err := find(id)
-		if err != nil {
-			return nil, err
-		}
-		if !r.GetPast() && !q.seesTxn(ctx)(t) {
-			return nil, q.Txns().NotLogged(id) // a hidden transaction must look like a missing one
-		}
-		err = q.Txns().ExplainServed(&t)
-		return &hawserv1.ShowTransactionResponse{Header: q.header, Transaction: wire.TxnToProto(t)}, err
-	})
-}
-
-// ListTransactions implements hawserv1.TransactionsServer.
-func (s *Service) ListTransactions(ctx context.Context, r *hawserv1.ListTransactionsRequest) (*hawserv1.ListTransactionsResponse, error) {
-	namespace, _, err := scopeOf(r.GetNamespace(), "")
-	if err != nil {
-		return nil, err
-	}
-	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ListTransactionsResponse, error) {
-		list := page{kind: pageTransactions, generation: q.Info().Generation, scope: namespace}
-		isVisible, name := q.seesTxn(ctx), func(x hawser.TxnInfo) string { return x.ID.ID }
-		isListed := func(x hawser.TxnInfo) bool { return isVisible(x) && (!r.GetOpen() || !x.Done) }
-		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.TxnInfo, error) {
-			return filterPage(after, limit, func(after string) ([]hawser.TxnInfo, error) { return q.Txns().List(namespace, after, limit) }, name, isListed)
-		}, wire.TxnToProto, name)
-		return &hawserv1.ListTransactionsResponse{Header: q.header, Transactions: items, NextPageToken: next}, err
 	})
 }

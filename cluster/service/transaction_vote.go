@@ -47,11 +47,14 @@ func voteFromSave(command *history.Save, m *hawserv1.StagedVote) (*twophase.Vote
 
 // stageVote submits a vote that carries a state. It rebuilds the state first, because a wrong hash
 // must be detected before the transaction commits.
-func (b *Backend) stageVote(ctx context.Context, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
+func (b *Backend) stageVote(ctx context.Context, vote *twophase.VoteTxn, m *hawserv1.StagedVote) (*hawserv1.SaveResponse, error) {
 	if vote.State.Content.Parts == 0 { // a multi-part state was verified on arrival
 		if err := b.rebuildVote(ctx, vote.State); err != nil {
 			return nil, err
 		}
+	}
+	if len(m.GetSession()) > 0 {
+		return b.voteInSession(ctx, vote, m)
 	}
 	result, err := b.submit(ctx, vote)
 	if err != nil {

@@ -710,7 +710,11 @@ type StagedVote struct {
 	// Set if the agent has nothing to do after the decision, so it need not acknowledge it.
 	Quiet bool `protobuf:"varint,2,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	// Transaction.attempt. If it is not 0, the call cannot affect a later transaction with the same id.
-	Attempt       uint64 `protobuf:"varint,3,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Attempt uint64 `protobuf:"varint,3,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// If set, the vote is not stored, and answers the VoteAsk with the number ask in this voting session.
+	// The expected version is the vote's Ballot.base, and the version gets the labels of any such vote.
+	Session       []byte `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
+	Ask           uint64 `protobuf:"varint,5,opt,name=ask,proto3" json:"ask,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -762,6 +766,20 @@ func (x *StagedVote) GetQuiet() bool {
 func (x *StagedVote) GetAttempt() uint64 {
 	if x != nil {
 		return x.Attempt
+	}
+	return 0
+}
+
+func (x *StagedVote) GetSession() []byte {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+func (x *StagedVote) GetAsk() uint64 {
+	if x != nil {
+		return x.Ask
 	}
 	return 0
 }
@@ -4507,12 +4525,14 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\bwithdraw\x18\a \x01(\tR\bwithdraw\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"z\n" +
 	"\n" +
 	"StagedVote\x12\x10\n" +
 	"\x03txn\x18\x01 \x01(\tR\x03txn\x12\x14\n" +
 	"\x05quiet\x18\x02 \x01(\bR\x05quiet\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\x04R\aattempt\"\x8a\x01\n" +
+	"\aattempt\x18\x03 \x01(\x04R\aattempt\x12\x18\n" +
+	"\asession\x18\x04 \x01(\fR\asession\x12\x10\n" +
+	"\x03ask\x18\x05 \x01(\x04R\x03ask\"\x8a\x01\n" +
 	"\x10SavePartsRequest\x12,\n" +
 	"\x04save\x18\x01 \x01(\v2\x16.hawser.v1.SaveRequestH\x00R\x04save\x12\x14\n" +
 	"\x04part\x18\x02 \x01(\fH\x00R\x04part\x12'\n" +

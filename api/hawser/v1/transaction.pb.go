@@ -2859,7 +2859,7 @@ var File_hawser_v1_transaction_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\n" +
-	"\x1bhawser/v1/transaction.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"=\n" +
+	"\x1bhawser/v1/transaction.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\x1a\x16hawser/v1/voting.proto\"=\n" +
 	"\rTransactionID\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\xcf\x05\n" +
@@ -3093,11 +3093,12 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x0fTransactionVote\x12\x19\n" +
 	"\x15TRANSACTION_VOTE_NONE\x10\x00\x12\x18\n" +
 	"\x14TRANSACTION_VOTE_YES\x10\x01\x12\x17\n" +
-	"\x13TRANSACTION_VOTE_NO\x10\x022\x84\n" +
+	"\x13TRANSACTION_VOTE_NO\x10\x022\xd8\n" +
 	"\n" +
 	"\fTransactions\x12E\n" +
 	"\bTransact\x12\x1a.hawser.v1.TransactRequest\x1a\x1b.hawser.v1.TransactResponse0\x01\x12=\n" +
-	"\x06Decide\x12\x18.hawser.v1.DecideRequest\x1a\x19.hawser.v1.DecideResponse\x12N\n" +
+	"\x06Decide\x12\x18.hawser.v1.DecideRequest\x1a\x19.hawser.v1.DecideResponse\x12R\n" +
+	"\rExchangeVotes\x12\x1f.hawser.v1.ExchangeVotesRequest\x1a .hawser.v1.ExchangeVotesResponse\x12N\n" +
 	"\vParticipate\x12\x1d.hawser.v1.ParticipateRequest\x1a\x1e.hawser.v1.ParticipateResponse0\x01\x127\n" +
 	"\x04Vote\x12\x16.hawser.v1.VoteRequest\x1a\x17.hawser.v1.VoteResponse\x12L\n" +
 	"\vAcknowledge\x12\x1d.hawser.v1.AcknowledgeRequest\x1a\x1e.hawser.v1.AcknowledgeResponse\x12@\n" +
@@ -3175,6 +3176,8 @@ var file_hawser_v1_transaction_proto_goTypes = []any{
 	(*Version)(nil),                    // 43: hawser.v1.Version
 	(*ReadOptions)(nil),                // 44: hawser.v1.ReadOptions
 	(*durationpb.Duration)(nil),        // 45: google.protobuf.Duration
+	(*ExchangeVotesRequest)(nil),       // 46: hawser.v1.ExchangeVotesRequest
+	(*ExchangeVotesResponse)(nil),      // 47: hawser.v1.ExchangeVotesResponse
 }
 var file_hawser_v1_transaction_proto_depIdxs = []int32{
 	2,  // 0: hawser.v1.Transaction.id:type_name -> hawser.v1.TransactionID
@@ -3250,38 +3253,40 @@ var file_hawser_v1_transaction_proto_depIdxs = []int32{
 	3,  // 70: hawser.v1.PermitCommitResponse.transaction:type_name -> hawser.v1.Transaction
 	5,  // 71: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
 	9,  // 72: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
-	11, // 73: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
-	13, // 74: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
-	15, // 75: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
-	17, // 76: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
-	19, // 77: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
-	21, // 78: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
-	23, // 79: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
-	25, // 80: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
-	27, // 81: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
-	29, // 82: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
-	31, // 83: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
-	33, // 84: hawser.v1.Transactions.ListUndone:input_type -> hawser.v1.ListUndoneRequest
-	36, // 85: hawser.v1.Transactions.AcknowledgeUndo:input_type -> hawser.v1.AcknowledgeUndoRequest
-	38, // 86: hawser.v1.Transactions.PermitCommit:input_type -> hawser.v1.PermitCommitRequest
-	8,  // 87: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
-	10, // 88: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
-	12, // 89: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
-	14, // 90: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
-	16, // 91: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
-	18, // 92: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
-	20, // 93: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
-	22, // 94: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
-	24, // 95: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
-	26, // 96: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
-	28, // 97: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
-	30, // 98: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
-	32, // 99: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
-	34, // 100: hawser.v1.Transactions.ListUndone:output_type -> hawser.v1.ListUndoneResponse
-	37, // 101: hawser.v1.Transactions.AcknowledgeUndo:output_type -> hawser.v1.AcknowledgeUndoResponse
-	39, // 102: hawser.v1.Transactions.PermitCommit:output_type -> hawser.v1.PermitCommitResponse
-	87, // [87:103] is the sub-list for method output_type
-	71, // [71:87] is the sub-list for method input_type
+	46, // 73: hawser.v1.Transactions.ExchangeVotes:input_type -> hawser.v1.ExchangeVotesRequest
+	11, // 74: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
+	13, // 75: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
+	15, // 76: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
+	17, // 77: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
+	19, // 78: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
+	21, // 79: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
+	23, // 80: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
+	25, // 81: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
+	27, // 82: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
+	29, // 83: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
+	31, // 84: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
+	33, // 85: hawser.v1.Transactions.ListUndone:input_type -> hawser.v1.ListUndoneRequest
+	36, // 86: hawser.v1.Transactions.AcknowledgeUndo:input_type -> hawser.v1.AcknowledgeUndoRequest
+	38, // 87: hawser.v1.Transactions.PermitCommit:input_type -> hawser.v1.PermitCommitRequest
+	8,  // 88: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
+	10, // 89: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
+	47, // 90: hawser.v1.Transactions.ExchangeVotes:output_type -> hawser.v1.ExchangeVotesResponse
+	12, // 91: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
+	14, // 92: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
+	16, // 93: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
+	18, // 94: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
+	20, // 95: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
+	22, // 96: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
+	24, // 97: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
+	26, // 98: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
+	28, // 99: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
+	30, // 100: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
+	32, // 101: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
+	34, // 102: hawser.v1.Transactions.ListUndone:output_type -> hawser.v1.ListUndoneResponse
+	37, // 103: hawser.v1.Transactions.AcknowledgeUndo:output_type -> hawser.v1.AcknowledgeUndoResponse
+	39, // 104: hawser.v1.Transactions.PermitCommit:output_type -> hawser.v1.PermitCommitResponse
+	88, // [88:105] is the sub-list for method output_type
+	71, // [71:88] is the sub-list for method input_type
 	71, // [71:71] is the sub-list for extension type_name
 	71, // [71:71] is the sub-list for extension extendee
 	0,  // [0:71] is the sub-list for field type_name
@@ -3294,6 +3299,7 @@ func file_hawser_v1_transaction_proto_init() {
 	}
 	file_hawser_v1_state_proto_init()
 	file_hawser_v1_types_proto_init()
+	file_hawser_v1_voting_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -24,6 +24,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Transactions_Transact_FullMethodName           = "/hawser.v1.Transactions/Transact"
 	Transactions_Decide_FullMethodName             = "/hawser.v1.Transactions/Decide"
+	Transactions_ExchangeVotes_FullMethodName      = "/hawser.v1.Transactions/ExchangeVotes"
 	Transactions_Participate_FullMethodName        = "/hawser.v1.Transactions/Participate"
 	Transactions_Vote_FullMethodName               = "/hawser.v1.Transactions/Vote"
 	Transactions_Acknowledge_FullMethodName        = "/hawser.v1.Transactions/Acknowledge"
@@ -53,8 +54,11 @@ type TransactionsClient interface {
 	// Decide commits or aborts a manual transaction that has all its votes. It can also abort any
 	// undecided transaction.
 	Decide(ctx context.Context, in *DecideRequest, opts ...grpc.CallOption) (*DecideResponse, error)
-	// Participate streams an agent's pending transaction work: first the current state, and then each
-	// change.
+	// ExchangeVotes sends the votes of a process, and waits for the leader's next messages. It requires
+	// feature level 11. A retry ends the session, so it is safe too.
+	ExchangeVotes(ctx context.Context, in *ExchangeVotesRequest, opts ...grpc.CallOption) (*ExchangeVotesResponse, error)
+	// Participate streams the pending work of an agent with stored votes: first the current state, and
+	// then each change.
 	Participate(ctx context.Context, in *ParticipateRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ParticipateResponse], error)
 	// Vote casts the vote of an agent whose state does not change. To vote yes with a new state, see
 	// SaveRequest.vote.
@@ -120,6 +124,16 @@ func (c *transactionsClient) Decide(ctx context.Context, in *DecideRequest, opts
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DecideResponse)
 	err := c.cc.Invoke(ctx, Transactions_Decide_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) ExchangeVotes(ctx context.Context, in *ExchangeVotesRequest, opts ...grpc.CallOption) (*ExchangeVotesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExchangeVotesResponse)
+	err := c.cc.Invoke(ctx, Transactions_ExchangeVotes_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -288,8 +302,11 @@ type TransactionsServer interface {
 	// Decide commits or aborts a manual transaction that has all its votes. It can also abort any
 	// undecided transaction.
 	Decide(context.Context, *DecideRequest) (*DecideResponse, error)
-	// Participate streams an agent's pending transaction work: first the current state, and then each
-	// change.
+	// ExchangeVotes sends the votes of a process, and waits for the leader's next messages. It requires
+	// feature level 11. A retry ends the session, so it is safe too.
+	ExchangeVotes(context.Context, *ExchangeVotesRequest) (*ExchangeVotesResponse, error)
+	// Participate streams the pending work of an agent with stored votes: first the current state, and
+	// then each change.
 	Participate(*ParticipateRequest, grpc.ServerStreamingServer[ParticipateResponse]) error
 	// Vote casts the vote of an agent whose state does not change. To vote yes with a new state, see
 	// SaveRequest.vote.
@@ -337,6 +354,9 @@ func (UnimplementedTransactionsServer) Transact(*TransactRequest, grpc.ServerStr
 }
 func (UnimplementedTransactionsServer) Decide(context.Context, *DecideRequest) (*DecideResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Decide not implemented")
+}
+func (UnimplementedTransactionsServer) ExchangeVotes(context.Context, *ExchangeVotesRequest) (*ExchangeVotesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExchangeVotes not implemented")
 }
 func (UnimplementedTransactionsServer) Participate(*ParticipateRequest, grpc.ServerStreamingServer[ParticipateResponse]) error {
 	return status.Error(codes.Unimplemented, "method Participate not implemented")
@@ -426,6 +446,24 @@ func _Transactions_Decide_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TransactionsServer).Decide(ctx, req.(*DecideRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_ExchangeVotes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExchangeVotesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ExchangeVotes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ExchangeVotes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ExchangeVotes(ctx, req.(*ExchangeVotesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -685,6 +723,10 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Decide",
 			Handler:    _Transactions_Decide_Handler,
+		},
+		{
+			MethodName: "ExchangeVotes",
+			Handler:    _Transactions_ExchangeVotes_Handler,
 		},
 		{
 			MethodName: "Vote",

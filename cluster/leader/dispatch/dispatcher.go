@@ -90,6 +90,15 @@ func (d *Dispatcher) currentTerm() (*term, error) {
 	return d.term, nil
 }
 
+// Serve registers the prefix in r.Serve as a queue, as [Dispatcher.Claim] does. It uses only r.Serve and r.Submit.
+func (d *Dispatcher) Serve(ctx context.Context, r Request) error {
+	t, err := d.currentTerm()
+	if err != nil {
+		return err
+	}
+	return t.serve(ctx, r)
+}
+
 // Claim claims due agents for r. It returns no claims if none is due within r.Wait. The error matches
 // hawser.ErrUnavailable if the node does not lead, or stops leading.
 func (d *Dispatcher) Claim(ctx context.Context, r Request) (Grants, error) {

@@ -33,7 +33,7 @@
 // represents. If the replaced content has changed in the meantime, the state machine rejects the
 // keyframe.
 //
-// [Sweep] also runs on the leader. It aborts overdue transactions ten times per second, and removes
+// The job of [SweepAfter] also runs on the leader. It aborts overdue transactions ten times per second, and removes
 // finished transactions.
 //
 // A [Compactor] runs on every node and frees the disk space of removed data. It owns one goroutine,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/async"
 )
@@ -28,7 +29,7 @@ type dueView interface {
 	Close() error
 }
 
-// sweeper is the state of [Sweep] during one term.
+// sweeper is the state of [SweepAfter] during one term.
 type sweeper struct {
 	term leader.Term
 	// open returns a view of the latest state.
@@ -39,11 +40,18 @@ type sweeper struct {
 	swept  time.Time
 }
 
-// Sweep is the [leader.Job] that aborts transactions past their deadline and removes finished
-// transactions.
-func Sweep(ctx context.Context, t leader.Term) {
-	s := &sweeper{term: t, open: func() (dueView, error) { return t.View() }}
-	s.run(ctx)
+// SweepAfter returns the [leader.Job] that aborts transactions past their deadline and removes finished
+// transactions. The job calls before ahead of each command.
+func SweepAfter(before func()) leader.Job {
+	return func(ctx context.Context, t leader.Term) {
+		submit := t.Submit
+		t.Submit = func(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+			before()
+			return submit(ctx, c)
+		}
+		s := &sweeper{term: t, open: func() (dueView, error) { return t.View() }}
+		s.run(ctx)
+	}
 }
 
 func (s *sweeper) run(ctx context.Context) {

@@ -33,23 +33,24 @@ const (
 
 // multiplexed is the set of methods that can be multiplexed. Their requests and responses are a few
 // KiB regardless of the cluster's size. A restore is multiplexed only if its response is small, and
-// a transaction only up to its first response.
+// a transaction only up to its first response. A voting session's response has at most 384 KiB.
 var multiplexed = map[string]bool{
-	hawserv1.State_Save_FullMethodName:               true,
-	hawserv1.State_Restore_FullMethodName:            true,
-	hawserv1.State_SaveAll_FullMethodName:            true,
-	hawserv1.State_Show_FullMethodName:               true,
-	hawserv1.State_Outcome_FullMethodName:            true,
-	hawserv1.State_Fork_FullMethodName:               true,
-	hawserv1.State_Rollback_FullMethodName:           true,
-	hawserv1.Transactions_Transact_FullMethodName:    true,
-	hawserv1.Transactions_Vote_FullMethodName:        true,
-	hawserv1.Transactions_Decide_FullMethodName:      true,
-	hawserv1.Transactions_Acknowledge_FullMethodName: true,
-	hawserv1.Messages_Send_FullMethodName:            true,
-	hawserv1.Effects_BeginEffect_FullMethodName:      true,
-	hawserv1.Effects_FinishEffect_FullMethodName:     true,
-	hawserv1.Streams_AppendStream_FullMethodName:     true,
+	hawserv1.State_Save_FullMethodName:                 true,
+	hawserv1.State_Restore_FullMethodName:              true,
+	hawserv1.State_SaveAll_FullMethodName:              true,
+	hawserv1.State_Show_FullMethodName:                 true,
+	hawserv1.State_Outcome_FullMethodName:              true,
+	hawserv1.State_Fork_FullMethodName:                 true,
+	hawserv1.State_Rollback_FullMethodName:             true,
+	hawserv1.Transactions_Transact_FullMethodName:      true,
+	hawserv1.Transactions_ExchangeVotes_FullMethodName: true,
+	hawserv1.Transactions_Vote_FullMethodName:          true,
+	hawserv1.Transactions_Decide_FullMethodName:        true,
+	hawserv1.Transactions_Acknowledge_FullMethodName:   true,
+	hawserv1.Messages_Send_FullMethodName:              true,
+	hawserv1.Effects_BeginEffect_FullMethodName:        true,
+	hawserv1.Effects_FinishEffect_FullMethodName:       true,
+	hawserv1.Streams_AppendStream_FullMethodName:       true,
 }
 
 // CanMultiplex reports whether the calls of a method can share a stream.
