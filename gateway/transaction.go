@@ -261,17 +261,22 @@ type voteStateRequest struct {
 	writing
 	carrying
 	tagging
-	Acknowledges bool   `query:"acknowledges" doc:"whether the agent has work to do after the decision, and will acknowledge the decision"`
-	Instance     string `header:"Hawser-Instance" doc:"name of the voting process"`
-	Labels       labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
-	Schema       string `header:"Hawser-Schema" doc:"schema of the state, for later readers"`
-	ContentType  string `header:"Content-Type" doc:"media type of the state; returned when the state is restored"`
-	State        []byte `body:"state"`
+	Acknowledges bool          `query:"acknowledges" doc:"whether the agent has work to do after the decision, and will acknowledge the decision"`
+	Instance     string        `header:"Hawser-Instance" doc:"name of the voting process"`
+	Labels       labels        `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
+	Schema       string        `header:"Hawser-Schema" doc:"schema of the state, for later readers"`
+	ContentType  string        `header:"Content-Type" doc:"media type of the state; returned when the state is restored"`
+	Session      votingSession `query:"session" doc:"answer an ask of this voting session, with a state that is too large for POST /v1/votes; If-Match is then the vote's base"`
+	Ask          uint64        `query:"ask" doc:"the number of that ask"`
+	State        []byte        `body:"state"`
 }
 
 // voteState votes yes, with the state that the agent gets if the transaction commits.
 func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing, error) {
 	a := in.agent()
+	if in.Ask != 0 {
+		ctx = wire.WithAsk(ctx, in.Session[:], in.Ask)
+	}
 	err := in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
 		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase(), client.TxnAttempt(in.TxnAttempt))
 		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, in.withTags(options)...)
