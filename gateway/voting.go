@@ -94,6 +94,7 @@ type leaderMessage struct {
 	Deadline time.Time `json:"deadline_at,omitzero"`
 	Head     uint64    `json:"head,omitempty" doc:"ask: the newest version that the node knew; ready: the newest version, if a transaction has created it"`
 	Schema   string    `json:"schema,omitempty" doc:"ask without a fence: the schema of head"`
+	Prefix   string    `json:"prefix,omitempty" doc:"ask without a fence: the served prefix whose worker is asked"`
 	Whole    bool      `json:"whole,omitempty" doc:"ask: the vote must carry the whole state, and no patch"`
 	Failures uint32    `json:"failures,omitempty" doc:"ask: the agent's earlier answers in this transaction that have failed"`
 
@@ -190,7 +191,7 @@ func viewLeaderMessage(m *hawserv1.LeaderMessage, generation hawser.Generation) 
 		out.Type, out.Ask = "ask", ask.GetAsk()
 		out.Txn, out.Attempt, out.Payload = ask.GetTxn(), ask.GetAttempt(), jsonview.OfPayload(ask.GetPayload())
 		out.Deadline, out.Head, out.Schema = ask.GetDeadline().AsTime(), ask.GetHead(), ask.GetSchema()
-		out.Whole, out.Failures = ask.GetWhole(), ask.GetFailures()
+		out.Prefix, out.Whole, out.Failures = ask.GetPrefix(), ask.GetWhole(), ask.GetFailures()
 	case *hawserv1.LeaderMessage_Done:
 		out.Type, out.Ask = "done", kind.Done.GetAsk()
 		out.Committed, out.Version = kind.Done.GetCommitted(), kind.Done.GetVersion()

@@ -776,7 +776,9 @@ type VoteAsk struct {
 	// Set if the vote must carry the whole state, and no delta.
 	Whole bool `protobuf:"varint,8,opt,name=whole,proto3" json:"whole,omitempty"`
 	// The number of the agent's earlier answers in this transaction that have failed.
-	Failures      uint32 `protobuf:"varint,9,opt,name=failures,proto3" json:"failures,omitempty"`
+	Failures uint32 `protobuf:"varint,9,opt,name=failures,proto3" json:"failures,omitempty"`
+	// Without a fence, the served prefix whose worker is asked.
+	Prefix        string `protobuf:"bytes,10,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -872,6 +874,13 @@ func (x *VoteAsk) GetFailures() uint32 {
 		return x.Failures
 	}
 	return 0
+}
+
+func (x *VoteAsk) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
 }
 
 // VoteDone ends the agent's oldest open vote.
@@ -1133,7 +1142,7 @@ const file_hawser_v1_voting_proto_rawDesc = "" +
 	"\x04void\x18\x05 \x01(\v2\x13.hawser.v1.VoteVoidH\x00R\x04void\x12-\n" +
 	"\x05ready\x18\x06 \x01(\v2\x15.hawser.v1.VoterReadyH\x00R\x05ready\x123\n" +
 	"\arefused\x18\a \x01(\v2\x17.hawser.v1.VoterRefusedH\x00R\arefusedB\x06\n" +
-	"\x04kind\"\xf7\x01\n" +
+	"\x04kind\"\x8f\x02\n" +
 	"\aVoteAsk\x12\x10\n" +
 	"\x03ask\x18\x01 \x01(\x04R\x03ask\x12\x10\n" +
 	"\x03txn\x18\x02 \x01(\tR\x03txn\x12\x18\n" +
@@ -1143,7 +1152,9 @@ const file_hawser_v1_voting_proto_rawDesc = "" +
 	"\x04head\x18\x06 \x01(\x04R\x04head\x12\x16\n" +
 	"\x06schema\x18\a \x01(\tR\x06schema\x12\x14\n" +
 	"\x05whole\x18\b \x01(\bR\x05whole\x12\x1a\n" +
-	"\bfailures\x18\t \x01(\rR\bfailures\"T\n" +
+	"\bfailures\x18\t \x01(\rR\bfailures\x12\x16\n" +
+	"\x06prefix\x18\n" +
+	" \x01(\tR\x06prefix\"T\n" +
 	"\bVoteDone\x12\x10\n" +
 	"\x03ask\x18\x01 \x01(\x04R\x03ask\x12\x1c\n" +
 	"\tcommitted\x18\x02 \x01(\bR\tcommitted\x12\x18\n" +

@@ -221,7 +221,7 @@ func (s *scheduler) ask(p *part) {
 	}
 	m := &hawserv1.VoteAsk{
 		Ask: p.ask.number, Txn: t.id.ID, Attempt: t.attempt, Deadline: timestamppb.New(time.Unix(0, t.deadline)),
-		Head: l.status.Head, Schema: l.status.Schema, Whole: p.needsWhole, Failures: p.failures,
+		Head: l.status.Head, Schema: l.status.Schema, Whole: p.needsWhole, Failures: p.failures, Prefix: l.status.Prefix,
 	}
 	if t.request != nil {
 		m.Payload = t.request.Participants[p.index].Payload
