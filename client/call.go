@@ -53,6 +53,9 @@ type call struct {
 	bytes int
 	// workTime is the expected processing time on the node. It is added to the timeout of each attempt.
 	workTime time.Duration
+	// isPoll is set if the node may respond at any time within workTime. The call then measures no latency,
+	// and is not reported to [Config.OnCall].
+	isPoll bool
 	// fromCache is set if the call sent or fetched only a delta against the cached state. It is
 	// reported as [Call.FromCopy].
 	fromCache bool

@@ -42,9 +42,10 @@ type shared struct {
 	// deltas and compression, which are much faster, and should not queue behind codecs.
 	codecGate, contentGate *cpugate.Gate
 
-	cache     *cache
-	keepAlive *keepAlive
-	effects   effectGate
+	cache      *cache
+	keepAlive  *keepAlive
+	votingHubs votingHubs
+	effects    effectGate
 	// receipts holds effect outcomes that the cluster's journal does not have yet. They are kept
 	// after a claim ends, because this client may own the agent again.
 	receipts receipts

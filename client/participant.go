@@ -411,7 +411,7 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 		headSchema:    m.GetHead().GetSchema(),
 		headWake:      wakeOf(m.GetHead().GetLabels()),
 		req: TxnRequest{
-			ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID),
+			ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: preparedID(m.GetHeader(), t.ID, w.agent.id, w.fence),
 			Head: m.GetHead().GetNumber(), Attempt: t.Attempt, Agent: w.agent.id.Name,
 		},
 	}
@@ -473,11 +473,12 @@ func (w *participantRunner) hasVoted(t hawser.TxnInfo) bool {
 	})
 }
 
-func (w *participantRunner) prepared(m *hawserv1.ParticipateResponse, id hawser.TxnID) hawser.PreparedID {
+// preparedID returns the name of an agent's prepared work in the cluster that has sent h.
+func preparedID(h *hawserv1.Header, id hawser.TxnID, agent hawser.AgentID, fence uint64) hawser.PreparedID {
 	var cluster [16]byte
-	copy(cluster[:], m.GetHeader().GetClusterId())
-	_, epoch := hawser.SplitToken(w.fence)
-	return hawser.NewPreparedID(cluster, hawser.Generation(m.GetHeader().GetGeneration()), id, w.agent.id, epoch)
+	copy(cluster[:], h.GetClusterId())
+	_, epoch := hawser.SplitToken(fence)
+	return hawser.NewPreparedID(cluster, hawser.Generation(h.GetGeneration()), id, agent, epoch)
 }
 
 // isVoteTooLate reports whether err means that a vote came too late.
@@ -495,16 +496,21 @@ func (w *participantRunner) retryRollback(ctx context.Context, id hawser.TxnID) 
 	}, func() error { return w.rollback(ctx, id) })
 }
 
-// noteFailure announces the retry of a callback. It logs the 1st, 2nd, 4th, 8th and so on of the consecutive failures.
+// noteFailure announces the retry of a callback.
 func (w *participantRunner) noteFailure(callback string, id hawser.TxnID, failures int, err error) {
 	if w.served != nil {
 		w.served.Retrying()
 	}
+	w.agent.warnOfFailure(callback, id.ID, failures, err)
+}
+
+// warnOfFailure logs the 1st, 2nd, 4th, 8th and so on of a callback's consecutive failures.
+func (a *Agent) warnOfFailure(callback, txn string, failures int, err error) {
 	if failures&(failures-1) != 0 {
 		return
 	}
-	w.agent.client.cfg.Logger.Warn("participant failed and will be retried; the agent's transactions are blocked until it succeeds",
-		"agent", w.agent.id.String(), "txn", id.ID, "callback", callback, "failures", failures, "error", err)
+	a.client.cfg.Logger.Warn("participant failed and will be retried; the agent's transactions are blocked until it succeeds",
+		"agent", a.id.String(), "txn", txn, "callback", callback, "failures", failures, "error", err)
 }
 
 // mailbox holds the latest update on an agent's transactions. Each update replaces the previous

@@ -138,7 +138,7 @@ func (cl *call) do(ctx context.Context, f sendFunc) error {
 		}
 	}
 	err := cl.result(budget)
-	if onCall := cl.conn.cfg.OnCall; onCall != nil {
+	if onCall := cl.conn.cfg.OnCall; onCall != nil && !cl.isPoll {
 		onCall(Call{Op: cl.op, Key: cl.key, Attempts: int(cl.attempts), Took: time.Since(began), FromCopy: cl.fromCache, Err: err})
 	}
 	return err
@@ -210,7 +210,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	silenced := at.unlisten != nil && at.unlisten()
 	if err == nil {
 		cl.done, cl.permit.answered = true, true
-		if cl.shape == unary { // the duration of a stream does not measure the node's latency
+		if cl.shape == unary && !cl.isPoll { // the duration of a stream does not measure the node's latency
 			e.timeout.Answered(max(0, took))
 		}
 		c.updateGeneration(header)

@@ -72,9 +72,17 @@ func (t *ownership[S]) encodeNow(state *S, fields *unknown.Fields) ([]byte, erro
 	}
 	data, err = fields.Add(data, state)
 	if err != nil {
-		return nil, &SchemaError{Agent: t.cfg.Name, Version: t.claim.Agent().Head(), Schema: t.cfg.Schema, Want: t.cfg.Schema, Err: err}
+		return nil, &SchemaError{Agent: t.cfg.Name, Version: t.headNumber(), Schema: t.cfg.Schema, Want: t.cfg.Schema, Err: err}
 	}
 	return data, nil
+}
+
+// headNumber returns the agent's newest version. The votes of a [claimlessVoter] have no claim.
+func (t *ownership[S]) headNumber() uint64 {
+	if t.claim == nil {
+		return t.startVersion
+	}
+	return t.claim.Agent().Head()
 }
 
 // refusedStateError reports a state that would lose data in a save. It matches hawser.ErrInvalid.

@@ -14,7 +14,7 @@ import (
 // keepUnchanged puts the parts of the waiting step's state that a commit has not changed into
 // changes.state. It keeps none if that would alter the stored value, as it can with a decoder that
 // reorders a list. It warns of the omitted data that it keeps.
-func (t *ownership[S]) keepUnchanged(changes *staged[S]) (err error) {
+func (t *ownership[S]) keepUnchanged(changes *staged[S], txn string) (err error) {
 	defer t.awaitCPU(len(changes.encoded)).Leave()
 	want := changes.encoded
 	if changes.unknown != nil { // compare only the fields of the type
@@ -30,7 +30,7 @@ func (t *ownership[S]) keepUnchanged(changes *staged[S]) (err error) {
 		}
 	}
 	for _, field := range carried {
-		t.warn(staleCache, field, t.round.first.ID)
+		t.warn(staleCache, field, txn)
 	}
 	if changes.unknown != nil {
 		changes.unknown, err = unknown.Find(changes.encoded, changes.state)

@@ -118,7 +118,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		if r.served != nil {
 			return t.serveWithVotes(ctx, owned, found.version)
 		}
-		t.tasks.Go(func() { cancel(t.participate(owned, t, t.prepare)) })
+		t.tasks.Go(func() { cancel(t.vote(owned, t, t.prepare)) })
 	}
 	return t.runSteps(ctx, owned, found.version)
 }

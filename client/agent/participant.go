@@ -26,6 +26,10 @@ import (
 // reason. As with [client.Participant], each function may be called more than once. Key external work
 // by the agent ([client.AgentOf]), the id and the attempt ([client.AttemptOf]).
 //
+// Without Commit and Rollback, the votes stay in the leader's memory until the decision. Prepare may then get a
+// state that never commits, and runs again if its vote is withdrawn, so it should only change the state. With
+// Commit or Rollback, each vote is stored, and Prepare gets only committed states.
+//
 // A waiting step may have unsaved changes. Prepare is then called twice, and both calls must accept
 // the transaction. The first call gets the saved state and produces the next version. The second
 // gets the step's state and produces the state with which the step resumes.
@@ -50,7 +54,7 @@ type Participant[S any] struct {
 	Rollback func(ctx context.Context, id hawser.TxnID) error
 }
 
-// participate takes part in transactions until the ownership ends.
+// participate casts stored votes until the ownership ends.
 func (t *ownership[S]) participate(ctx context.Context, voter stepping.Voter, prepare func(context.Context, client.TxnRequest) ([]byte, error)) error {
 	defer t.tracker.callbacks.Reset()
 	ctx = stepping.WithVoter(ctx, t.claim.Agent().ID(), voter)
@@ -76,6 +80,8 @@ type staged[S any] struct {
 	encoded []byte
 	// origins relates the parts of state to those of the waiting step's state. It is nil between steps.
 	origins *graft.Origins
+	// hasUnsaved is set if the waiting step has unsaved changes, so that state may differ from saved.
+	hasUnsaved bool
 }
 
 // prepare waits until the step ends or starts to wait, then calls Participant.Prepare and stages
@@ -113,24 +119,41 @@ func (t *ownership[S]) stage(ctx context.Context, req client.TxnRequest) (none s
 	if err != nil {
 		return none, err
 	}
-	changes, err := t.change(ctx, saved, req, t.stepWaiting && unsaved == nil)
-	if refusal, ok := errors.AsType[refusedStateError](err); ok {
-		return none, t.withdraw(ctx, req.ID, client.VoteNo(config.RedactError(refusal.Error())))
+	relation := isUnrelated
+	if t.stepWaiting && unsaved == nil {
+		relation = isHeld
 	}
+	changes, err := t.changeSaved(ctx, saved, req, relation)
 	if err != nil {
 		return none, err
 	}
-	next := changes.encoded
-	if err := t.checkVote(req.ID, next); err != nil {
-		return none, t.withdraw(ctx, req.ID, err)
-	}
+	next := changes.saved
 	if unsaved != nil {
-		if changes, err = t.change(ctx, unsaved, req, true); err != nil {
+		if changes, err = t.change(ctx, unsaved, req, isHeld); err != nil {
 			return none, t.withdraw(ctx, req.ID, err)
 		}
 	}
 	changes.saved = next
+	changes.hasUnsaved = unsaved != nil
 	return changes, nil
+}
+
+// changeSaved is like change for a state that is or will be saved. It also checks the next version.
+func (t *ownership[S]) changeSaved(ctx context.Context, data []byte, req client.TxnRequest, r relation) (staged[S], error) {
+	changes, err := t.change(ctx, data, req, r)
+	changes.saved = changes.encoded
+	return changes, t.checkChange(ctx, req.ID, changes.saved, err)
+}
+
+// checkChange returns the error of a change that has failed with err, or whose next version is not acceptable.
+func (t *ownership[S]) checkChange(ctx context.Context, id hawser.TxnID, next []byte, err error) error {
+	if refusal, ok := errors.AsType[refusedStateError](err); ok {
+		return t.withdraw(ctx, id, client.VoteNo(config.RedactError(refusal.Error())))
+	}
+	if err != nil {
+		return err
+	}
+	return t.withdraw(ctx, id, t.checkVote(id, next))
 }
 
 // checkVote returns a no vote if Config.Check rejects the state that a yes vote would store. The next
@@ -212,14 +235,30 @@ func (t *ownership[S]) keep(version uint64, state []byte) {
 	t.kept = snapshot{version, state}
 }
 
+// relation describes how the state to which a transaction is applied relates to a waiting step.
+type relation uint8
+
+const (
+	isUnrelated relation = iota
+	isHeld               // it is the step's state
+	willBeHeld           // the step gets it if the open votes commit
+)
+
 // change returns the result of applying a transaction to a state. The result is zero for no change.
-// isHeld is set if data encodes the state of a waiting step.
-func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest, isHeld bool) (next staged[S], err error) {
-	before, origins, err := t.copyForPrepare(data, req.ID, isHeld)
+func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest, r relation) (staged[S], error) {
+	before, origins, err := t.copyForPrepare(data, req.ID, r)
 	if err != nil {
-		return next, err
+		return staged[S]{}, err
 	}
-	next.origins = origins
+	next, err := t.changeCopy(ctx, before, len(data), req)
+	if next.state != nil {
+		next.origins = origins
+	}
+	return next, err
+}
+
+// changeCopy applies a transaction to a state of the given encoded size, which no other code uses.
+func (t *ownership[S]) changeCopy(ctx context.Context, before decoded[S], size int, req client.TxnRequest) (next staged[S], err error) {
 	next.state, err = t.callPrepare(ctx, before.state, req)
 	if err != nil {
 		return staged[S]{}, err
@@ -227,7 +266,7 @@ func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRe
 	if next.state == nil {
 		return staged[S]{}, nil
 	}
-	defer t.awaitCPU(len(data)).Leave()
+	defer t.awaitCPU(size).Leave()
 	defer t.watchPrepare(req.ID)()
 	next.encoded, next.unknown, err = t.encodeForNext(next.state, before.unknown)
 	if err != nil {
@@ -236,17 +275,20 @@ func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRe
 	return next, nil
 }
 
-// copyForPrepare decodes data. If isHeld is set, it also relates the result to the waiting step's state.
-func (t *ownership[S]) copyForPrepare(data []byte, id hawser.TxnID, isHeld bool) (decoded[S], *graft.Origins, error) {
+// copyForPrepare decodes data, and traces the origins of its parts in a waiting step's state.
+func (t *ownership[S]) copyForPrepare(data []byte, id hawser.TxnID, r relation) (decoded[S], *graft.Origins, error) {
 	defer t.awaitCPU(len(data)).Leave()
 	defer t.watchPrepare(id)()
 	before, err := decodeState[S](t.cfg.Codec, bytes.Clone(data)) // a codec may keep the bytes
-	if err != nil || !isHeld {
+	if err != nil || r == isUnrelated {
 		return before, nil, err
 	}
 	base, err := t.decodeCopy(data)
 	if err != nil {
 		return before, nil, err
+	}
+	if r == willBeHeld {
+		return before, graft.Trace(base, base, before.state), nil
 	}
 	return before, graft.Trace(t.state, base, before.state), nil
 }
@@ -328,14 +370,18 @@ func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint
 	return t.tracker.callbacks.Attempt(watchdog.InTxn("Commit", id.ID), func() error { return commit(ctx, id, version) })
 }
 
-// applyStaged applies the changes of the last vote, whose transaction has committed. It ends the
-// ownership if it fails.
+// applyStaged applies the changes of the last stored vote, whose transaction has committed.
 func (t *ownership[S]) applyStaged(version uint64) error {
 	changes := t.staged
 	t.staged = nil
 	if changes == nil {
 		return nil
 	}
+	return t.apply(changes, t.round.first.ID, version)
+}
+
+// apply applies the changes of the committed transaction txn. It ends the ownership if it fails.
+func (t *ownership[S]) apply(changes *staged[S], txn string, version uint64) error {
 	if changes.saved != nil {
 		t.keep(version, changes.saved)
 	}
@@ -343,11 +389,11 @@ func (t *ownership[S]) applyStaged(version uint64) error {
 		return nil
 	}
 	if changes.origins != nil {
-		if err := t.keepUnchanged(changes); err != nil {
+		if err := t.keepUnchanged(changes, txn); err != nil {
 			t.quit(err)
 			return err
 		}
-		t.overlap.Commit(t.round.first.ID, t.state, changes.state)
+		t.overlap.Commit(txn, t.state, changes.state)
 	}
 	t.state = changes.state
 	t.unknown = changes.unknown

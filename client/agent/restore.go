@@ -109,7 +109,7 @@ func (c *Config[S]) startsAnew(head hawser.Version, isServed bool) bool {
 // isPlaceholder reports whether v holds no state, like the first version of an agent that a message
 // has created.
 func (c *Config[S]) isPlaceholder(v hawser.Version) bool {
-	mayBeEncoded := v.Epoch != 0 && c.Codec.ContentType() == "" && c.Schema == "" // a codec may encode a state as no bytes
+	mayBeEncoded := (v.Epoch != 0 || v.Txn != "") && c.Codec.ContentType() == "" && c.Schema == "" // a codec may encode a state as no bytes
 	return v.Size == 0 && v.ContentType == "" && v.Schema == "" && !mayBeEncoded
 }
 

@@ -26,7 +26,7 @@ type round struct {
 
 // IsQuiet implements stepping.Voter.
 func (t *ownership[S]) IsQuiet() bool {
-	if p := t.cfg.Participant; p.Commit != nil || p.Rollback != nil {
+	if t.cfg.Participant.storesVotes() {
 		return false
 	}
 	// If only a waiting step's state changes, no new version shows that the transaction has committed.

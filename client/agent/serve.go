@@ -24,7 +24,7 @@ type Service[S any] struct {
 	Prefix string
 	// Concurrency is the max number of agents that this call runs at once. If zero, it is 100.
 	// Up to 500 more steps, or Concurrency more if that is higher, may wait in [Turn.Ask] or for a full inbox.
-	// With Config.Participant, as many further agents may be claimed only for their votes.
+	// With Config.Participant, as many further agents may vote at once.
 	Concurrency int
 	// Config applies to every agent. Name, Every and Anomalies must be unset. Once,
 	// Interval, Priority, IsTransient and WaitForResolution have no effect. OnEvent and Report are
@@ -60,7 +60,7 @@ const (
 // limit, the agent is postponed instead, so that the recipient can run. That is no failure, but the step is
 // repeated. Its effects are not. A save with [client.EffectDone] or [client.EffectFailed] is never postponed.
 //
-// With Config.Participant, a transaction wakes its participants for their votes. A vote ignores the
+// With Config.Participant, Serve also votes for the agents that are idle. A vote ignores the
 // agent's wake time, limit and backoff, changes none of them, and causes no step.
 //
 // When ctx ends, running steps get Config.Grace to finish, and Serve returns nil. Votes continue until the
@@ -80,7 +80,7 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 	// Votes continue until the last step has ended, because that step may wait for one.
 	voting, stopVoting := context.WithCancel(context.WithoutCancel(ctx))
 	voted := make(chan error, 1)
-	go func() { voted <- s.serveTopic(voting, c, hawser.TopicVotes, step, stop) }()
+	go func() { voted <- s.vote(voting, c, step, stop) }()
 	err := s.serveTopic(ctx, c, "", step, stop)
 	stopVoting()
 	return cmp.Or(err, <-voted)

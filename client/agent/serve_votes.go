@@ -67,7 +67,7 @@ func (t *ownership[S]) serveWithVotes(ctx, owned context.Context, version uint64
 func (t *ownership[S]) voteWhile(ctx, staying context.Context) error {
 	t.leaving = staying.Done()
 	v := &servedVoter[S]{ownership: t, staying: staying}
-	if err := t.participate(ctx, v, v.prepare); !errors.Is(err, stepping.ErrLeft) {
+	if err := t.vote(ctx, v, v.prepare); !errors.Is(err, stepping.ErrLeft) {
 		return err
 	}
 	return nil

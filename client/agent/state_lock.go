@@ -6,6 +6,7 @@ package agent
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 )
 
 // The names under which the state lock is held.
@@ -20,6 +21,8 @@ const (
 // or a [round] of votes. Waiters get the lock in the order of their arrival.
 type stateLock struct {
 	free chan struct{} // contains one element while the lock is free
+	// steps counts the steps that wait for the lock.
+	steps atomic.Int32
 
 	mu     sync.Mutex
 	holder string // "" if the lock is free; guarded by mu
@@ -36,6 +39,10 @@ func newStateLock() *stateLock {
 func (f *stateLock) acquire(ctx context.Context, stop <-chan struct{}, name string) error {
 	if name != stepHolder && f.heldBy(name) {
 		return nil
+	}
+	if name == stepHolder {
+		f.steps.Add(1)
+		defer f.steps.Add(-1)
 	}
 	select {
 	case <-f.free:

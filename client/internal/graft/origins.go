@@ -106,6 +106,22 @@ func (t *Origins) trace(v reflect.Value, o origin) {
 	}
 }
 
+// Rebase makes held the step's state. It is for origins whose held state was the base itself, because the step
+// did not have that state yet. held must encode as the base.
+func (t *Origins) Rebase(held any) {
+	rebased := &Origins{root: origin{reflect.ValueOf(held).Elem(), t.root.base}, byCopy: map[identity]origin{}}
+	rebased.trace(t.root.base, rebased.root)
+	t.root = rebased.root
+	for id, o := range t.byCopy {
+		base, _ := identify(o.base)
+		if found, ok := rebased.byCopy[base]; ok {
+			t.byCopy[id] = found
+		} else {
+			delete(t.byCopy, id)
+		}
+	}
+}
+
 // Keep puts the step's parts into next, the result of the transaction, wherever their stored value is
 // unchanged. That includes a part that has moved. Keep also copies the root's fields that JSON omits.
 //
