@@ -110,11 +110,20 @@ func (c Txns) abortNew(t *newTxn, end txn.Input, notes []Note) (table.Result, er
 	}
 	addNotes(&next, notes)
 	row.Txn = next
-	row.BegunRev = c.NextRevision() - 1
+	row.BegunRev = c.reserveRevision()
 	if err := t.takeID(c); err != nil {
 		return table.Result{}, err
 	}
 	return c.logNew(row)
+}
+
+// reserveRevision returns a revision without changes, at which a transaction without a record begins. The
+// command's changes get the following revision. The log needs distinct beginnings, because the same command can
+// also abort the transaction that has begun at the previous revision.
+func (c Txns) reserveRevision() uint64 {
+	c.Revise()
+	c.Begin()
+	return c.State.Revision
 }
 
 // logNew stores the decision of a transaction without a record. Its participants have nothing to acknowledge.

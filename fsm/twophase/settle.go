@@ -103,7 +103,7 @@ func (s *SettleTxn) Apply(tx *table.Tx) (table.Result, error) {
 	case votes.next.State != hawser.TxnCommitted || followsCommit(&t.TxnRecord):
 		return c.Refuse(&VoteError{Err: table.Invalid("vote", "the transaction needs a record")})
 	}
-	row.BegunRev = c.NextRevision() - 1
+	row.BegunRev = c.reserveRevision()
 	if err := t.takeID(c); err != nil {
 		return table.Result{}, err
 	}
