@@ -19,13 +19,14 @@ import (
 // A single yes that does not decide a transaction with a record is stored, as by [VoteTxn].
 type SettleTxn struct {
 	// Begin is the request of a transaction without a record, and nil otherwise. The command then also makes
-	// every check of [BeginTxn.Apply], and its result may describe an earlier transaction.
+	// every check of [BeginTxn.Apply], and its result may describe an earlier transaction. The request must
+	// have [Arrival.Seen].
 	Begin *BeginTxn
 	// ID and Attempt name a transaction with a record.
 	ID      hawser.TxnID
 	Attempt uint64
-	// Votes holds one no, or any number of yes votes. Without votes, the command only aborts a transaction
-	// that is past its deadline.
+	// Votes holds one no, or any number of yes votes in the order of their participants. Without votes, the
+	// command only aborts a transaction that is past its deadline.
 	Votes []MemoryVote
 	// Notes describes the other participants. It is stored only with an abort.
 	Notes []Note
@@ -88,6 +89,9 @@ func (s *SettleTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if s.Begin == nil {
 		return s.settleRecord(c)
+	}
+	if len(s.Begin.Arrival.Seen) == 0 {
+		return c.Refuse(table.Invalid(opBegin, "a transaction without a record needs its arrival"))
 	}
 	t, res, isAnswered, err := s.Begin.screen(c, s.Notes)
 	if isAnswered || err != nil {
@@ -209,7 +213,8 @@ func (s *SettleTxn) checkVotes(c Txns, t *table.Txn) (_ *checkedVotes, refusal, 
 	votes := &checkedVotes{next: t.Txn}
 	for i := range s.Votes {
 		v := &s.Votes[i]
-		if !v.isValid(&votes.next) || (!v.Yes && len(s.Votes) > 1) {
+		isInOrder := i == 0 || s.Votes[i-1].Participant < v.Participant
+		if !v.isValid(&votes.next) || !isInOrder || (!v.Yes && len(s.Votes) > 1) {
 			return nil, table.Invalid("vote", "invalid vote"), nil
 		}
 		if refusal, err := votes.add(c, v); err != nil || refusal != nil {
