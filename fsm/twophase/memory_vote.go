@@ -86,7 +86,7 @@ func (v *MemoryVote) check(c Txns, a *table.Agent) (ballot txn.Ballot, save *his
 	}
 	head, refusal, err := v.checkBase(c, a)
 	if err == nil && refusal == nil && v.Fence == 0 {
-		refusal, err = checkServed(c, a, head)
+		refusal, err = v.checkServed(c, a, head)
 	}
 	if err != nil || refusal != nil || v.State == nil {
 		return ballot, nil, refusal, err
@@ -111,8 +111,12 @@ func (v *MemoryVote) checkBase(c Txns, a *table.Agent) (head *table.VersionRecor
 	return nil, res.Err, err
 }
 
-// checkServed refuses a vote without a claim, unless the workers of a prefix vote for the agent.
-func checkServed(c Txns, a *table.Agent, head *table.VersionRecord) (refusal, err error) {
+// checkServed refuses a vote without a claim, unless the workers of a prefix vote for the agent. It also
+// refuses a yes for a finished agent, because the commit would revive that agent.
+func (v *MemoryVote) checkServed(c Txns, a *table.Agent, head *table.VersionRecord) (refusal, err error) {
+	if head != nil && v.Yes && head.HasFinished() {
+		return hawser.Errorf(hawser.CodeRefused, "vote", a.ID.String(), "the agent has finished"), nil
+	}
 	if head != nil {
 		if prefix, err := (queue.Index{Tx: c.Tx}).VotingPrefix(a.ID, head); err != nil || prefix != "" {
 			return nil, err
