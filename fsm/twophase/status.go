@@ -71,8 +71,12 @@ func (c Txns) Recorded(id hawser.TxnID) (*Recorded, error) {
 	return &Recorded{txnInfo(&t.TxnRecord), t.BegunRev}, nil
 }
 
-// Unfinished returns the records of all namespaces that are undecided, or lack an acknowledgement.
+// Unfinished returns the records of all namespaces that are undecided, or lack an acknowledgement. It
+// returns none during an import.
 func (c Txns) Unfinished() (found []*Recorded, err error) {
+	if c.State.Importing {
+		return nil, nil
+	}
 	err = c.Scan([]byte{table.PrefixTxn}, []byte{table.PrefixTxn + 1}, func(key, value []byte) (bool, error) {
 		t, err := table.ParseTxn(bytes.Clone(value))
 		if err != nil {
