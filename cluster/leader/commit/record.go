@@ -33,6 +33,7 @@ func (s *scheduler) applied(entries []fsm.Applied) {
 			s.takeResult(command, res)
 			changed = s.noteEvents(res.Events, changed)
 			if res.Txn != nil && s.recorded[res.Txn.ID] != nil {
+				s.takeDecision(res.Txn)
 				changed = append(changed, res.Txn.ID)
 			}
 			if _, isImport := command.(*history.ImportEnd); isImport {
@@ -42,6 +43,14 @@ func (s *scheduler) applied(entries []fsm.Applied) {
 	}
 	for _, id := range slices.Compact(changed) {
 		s.follow(id, s.env.record(id))
+	}
+}
+
+// takeDecision handles the decision in a result about a followed transaction, if the result has one. The record
+// may already be gone, because a sweep can share the batch with a commit just before the deadline.
+func (s *scheduler) takeDecision(info *hawser.TxnInfo) {
+	if t := s.recorded[info.ID]; t.attempt == info.Attempt && info.State.Decided() {
+		s.decide(t, info)
 	}
 }
 
