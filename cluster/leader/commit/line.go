@@ -59,6 +59,8 @@ type ask struct {
 	isProposed, isCounted bool
 	// isOrphan is set if the voter has been replaced. isDoomed is set if an earlier yes has been dropped.
 	isOrphan, isDoomed bool
+	// isUnsent is set if the scheduler has answered the ask itself.
+	isUnsent bool
 	// done is the last message about the ask, which waits for those about earlier asks. It is nil until then.
 	done *hawserv1.VoteDone
 }
@@ -140,7 +142,9 @@ func (s *scheduler) sendDone(l *line) {
 		if a.done == nil {
 			return
 		}
-		s.send(a.voter, l.agent, &hawserv1.LeaderMessage{Kind: &hawserv1.LeaderMessage_Done{Done: a.done}})
+		if !a.isUnsent {
+			s.send(a.voter, l.agent, &hawserv1.LeaderMessage{Kind: &hawserv1.LeaderMessage_Done{Done: a.done}})
+		}
 		l.asks = slices.Delete(l.asks, 0, 1)
 		l.proposed--
 		l.stalledSince = time.Time{}
@@ -217,6 +221,7 @@ func (s *scheduler) ask(p *part) {
 	s.wakeOthers(p)
 	if l.voter.fence == 0 && l.status.IsFinished {
 		p.ask.vote = &twophase.MemoryVote{Participant: uint64(p.index), Reason: "the agent has finished", Base: l.status.Head}
+		p.ask.isUnsent = true
 		return
 	}
 	m := &hawserv1.VoteAsk{
