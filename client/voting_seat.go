@@ -22,7 +22,7 @@ type seatKey struct {
 //   - Each vote rests on the state that the open votes would leave.
 //   - The agent's state changes only when the leader reports a commit.
 //   - No step runs while a vote is open. A round of votes holds the agent until then.
-//   - A waiting step ends the round after the asks that had arrived by the round's first decision.
+//   - A waiting step ends the round after the transactions that had arrived by the round's first decision.
 type seat struct {
 	hub   *votingHub
 	key   seatKey
@@ -45,8 +45,8 @@ type seat struct {
 	header  *hawserv1.Header
 	asks    []*hawserv1.VoteAsk
 	votes   []openVote
-	// lastAsk is the number of the latest ask. cutoff is that number at the round's first decision, or 0.
-	lastAsk, cutoff uint64
+	// cutoff is the cluster time of the round's first decision, in the unit of attempts, or 0.
+	cutoff uint64
 	// committed is the version that the last commit has created.
 	committed uint64
 	// isReady is set once the asks that precede the first step have arrived.
@@ -167,15 +167,13 @@ func (t *seat) takeEvents(ctx context.Context) (isIdle bool, err error) {
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	hasDecision := false
 	for _, e := range events {
 		if err := t.handle(ctx, e); err != nil {
 			return false, err
 		}
-		hasDecision = hasDecision || e.message.GetDone() != nil || e.message.GetVoid() != nil
-	}
-	if hasDecision && t.cutoff == 0 {
-		t.cutoff = t.lastAsk
+		if t.cutoff == 0 && (e.message.GetDone() != nil || e.message.GetVoid() != nil) {
+			t.cutoff = uint64(max(e.header.GetMachineTime().AsTime().UnixMicro(), 1))
+		}
 	}
 	return isIdle, nil
 }
@@ -188,7 +186,6 @@ func (t *seat) handle(ctx context.Context, e seatEvent) error {
 		t.changeSession(e.session)
 	case m.GetAsk() != nil:
 		t.asks = append(t.asks, m.GetAsk())
-		t.lastAsk = m.GetAsk().GetAsk()
 		t.header = e.header
 	case m.GetVoid() != nil:
 		first := m.GetVoid().GetAsk()
@@ -212,7 +209,6 @@ func (t *seat) handle(ctx context.Context, e seatEvent) error {
 func (t *seat) changeSession(s *votingSession) {
 	t.session = s
 	t.asks = nil
-	t.lastAsk = 0
 	t.cutoff = 0
 	if t.owner == nil {
 		t.votes = nil
@@ -230,7 +226,7 @@ func (t *seat) mayVote() bool {
 	if len(t.asks) == 0 || (len(t.votes) > 0 && t.votes[len(t.votes)-1].IsLast) {
 		return false
 	}
-	isInRound := t.cutoff == 0 || t.asks[0].GetAsk() <= t.cutoff
+	isInRound := t.cutoff == 0 || t.asks[0].GetAttempt() <= t.cutoff
 	return isInRound || t.owner == nil || !t.isReady || !t.owner.HasWaitingStep()
 }
 

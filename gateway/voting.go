@@ -89,7 +89,7 @@ type leaderMessage struct {
 	Ask   uint64         `json:"ask,omitempty" doc:"later asks have higher numbers"`
 
 	Txn     string `json:"txn,omitempty"`
-	Attempt uint64 `json:"attempt,omitempty"`
+	Attempt uint64 `json:"attempt,omitempty" doc:"ask: the cluster's time of the transaction's arrival in Unix microseconds, or a lower number"`
 	jsonview.Payload
 	Deadline time.Time `json:"deadline_at,omitzero"`
 	Head     uint64    `json:"head,omitempty" doc:"ask: the newest version that the node knew; ready: the newest version, if a transaction has created it"`

@@ -5,8 +5,10 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/client/internal/stepping"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
 )
@@ -91,9 +94,16 @@ func (v *claimlessVoter[S]) Prepare(ctx context.Context, ask stepping.Ask) (step
 		prepared, err = v.prepare(ctx, ask)
 		done <- err
 	})
+	var overdue <-chan time.Time
+	limit := cmp.Or(v.Config.StepLimit, watchdog.Long)
+	if limit > 0 {
+		overdue = time.After(limit)
+	}
 	select {
 	case err := <-done:
 		return prepared, err
+	case <-overdue:
+		return stepping.Prepared{}, fmt.Errorf("%s has not returned within %v", watchdog.InTxn("Prepare", ask.Request.ID.ID), limit)
 	case <-ctx.Done():
 		return stepping.Prepared{}, context.Cause(ctx)
 	}

@@ -107,7 +107,6 @@ func TestRun_WaitsForAVote(t *testing.T) {
 }
 
 // Claim: a vote without callbacks needs no acknowledgement, and the step still gets exactly the commits.
-// A transaction that changes only the waiting step's state is acknowledged.
 func TestRun_QuietVotes(t *testing.T) {
 	withPair(t, func(t *testing.T, c *client.Client) {
 		cfg, _ := config("a", longTTL)
@@ -131,8 +130,8 @@ func TestRun_QuietVotes(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if isQuiet := changes != "step"; info.Done != isQuiet {
-					t.Errorf("%s: done without an acknowledgement: %t, want %t", changes, info.Done, isQuiet)
+				if !info.Done {
+					t.Errorf("%s: the transaction waits for an acknowledgement", changes)
 				}
 			}
 			return agent.Done

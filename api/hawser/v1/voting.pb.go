@@ -765,8 +765,9 @@ func (*LeaderMessage_Refused) isLeaderMessage_Kind() {}
 type VoteAsk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Later asks have higher numbers.
-	Ask      uint64                 `protobuf:"varint,1,opt,name=ask,proto3" json:"ask,omitempty"`
-	Txn      string                 `protobuf:"bytes,2,opt,name=txn,proto3" json:"txn,omitempty"`
+	Ask uint64 `protobuf:"varint,1,opt,name=ask,proto3" json:"ask,omitempty"`
+	Txn string `protobuf:"bytes,2,opt,name=txn,proto3" json:"txn,omitempty"`
+	// The cluster time of the transaction's arrival in Unix microseconds, or a lower number.
 	Attempt  uint64                 `protobuf:"varint,3,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	Payload  []byte                 `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
 	Deadline *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=deadline,proto3" json:"deadline,omitempty"`

@@ -106,11 +106,16 @@ func (s *scheduler) arrive(b *twophase.BeginTxn) (_ *outcome, isAnswer bool, err
 	if b.Arrival.InMemory == 0 || !s.env.isNew(b, s.clusterTime) {
 		return nil, false, nil
 	}
-	if err := s.admit(b); err != nil || !hasAllVoters || b.Manual {
+	overloaded, err := s.admit(b)
+	if err != nil || !hasAllVoters || b.Manual {
 		return nil, false, err
 	}
 	b.Arrival.Seen = seen
-	return s.begin(b).outcome, true, nil
+	t := s.begin(b)
+	if overloaded >= 0 {
+		s.shed(t, overloaded)
+	}
+	return t.outcome, true, nil
 }
 
 // rivalOf returns the transaction without a record that has the request's ID or its place in a step, or nil.
@@ -132,21 +137,6 @@ func isRetry(b, earlier *twophase.BeginTxn) bool {
 	again := *b
 	again.Arrival = earlier.Arrival
 	return slices.Equal(table.Encode(nil, &again), table.Encode(nil, earlier))
-}
-
-// admit refuses a transaction that would time out in the line of a participant.
-func (s *scheduler) admit(b *twophase.BeginTxn) error {
-	timeout := time.Duration(b.Deadline - s.clusterTime)
-	for _, task := range b.Participants {
-		l := s.lines[task.Agent]
-		wait := time.Duration(len(l.parts)) * l.prepareTime
-		if len(l.parts) >= hawser.MaxQueuedTxns || wait+wait/4 > timeout {
-			return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(),
-				"%d transactions are already queued for agent %q, which needs %s for each; retry later",
-				len(l.parts), task.Agent, l.prepareTime.Round(time.Microsecond))
-		}
-	}
-	return nil
 }
 
 // begin begins a transaction in memory.
