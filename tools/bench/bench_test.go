@@ -43,7 +43,7 @@ func TestBench(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", hawser, "./cmd/hawser").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	works := []string{"save-open", "restore-64", "both-16", "transfer-16", "two-phase-16", "served-16", "leader-killed"}
+	works := []string{"save-open", "restore-64", "both-16", "transfer-16", "two-phase-16", "served-16", "seller-absent", "leader-killed"}
 	if err := run(t.Context(), []string{
 		"-hawser", hawser, "-out", dir, "-rounds", "1", "-duration", "200ms", "-works", strings.Join(works, ","), "-systems", *systems,
 	}); err != nil {

@@ -31,17 +31,22 @@ func (s *hawserStore) loadAccount(ctx context.Context, n int, name string) (acco
 	return parseAccount(name, int64(found.Version.Number), found.State)
 }
 
-// hawserParticipants are two agents under [agent.Run], whose steps wait for a message.
+// hawserParticipants are agents under [agent.Run], whose steps wait for a message.
 type hawserParticipants struct {
 	client *client.Client
 	cancel context.CancelFunc
 	owners sync.WaitGroup
-	errs   [2]error
+	errs   []error
 }
 
 func (s *hawserStore) startParticipants(ctx context.Context, n int, accounts accountPair) (participants, error) {
+	return s.startOwners(ctx, n, accounts[:])
+}
+
+// startOwners runs the accounts on the connection of a client.
+func (s *hawserStore) startOwners(ctx context.Context, n int, accounts []account) (participants, error) {
 	voting, cancel := context.WithCancel(ctx)
-	p := &hawserParticipants{client: s.client(n), cancel: cancel}
+	p := &hawserParticipants{client: s.client(n), cancel: cancel, errs: make([]error, len(accounts))}
 	for side, a := range accounts {
 		cfg := agent.Config[[]byte]{Name: a.name, Codec: rawCodec{}}
 		cfg.Participant.Prepare = prepareTransfer
@@ -102,5 +107,5 @@ func (p *hawserParticipants) transfer(ctx context.Context, before accountPair, a
 func (p *hawserParticipants) stop() error {
 	p.cancel()
 	p.owners.Wait()
-	return errors.Join(p.errs[:]...)
+	return errors.Join(p.errs...)
 }

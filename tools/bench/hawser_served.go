@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// servedTransfers is like [twoPhaseTransfers] for accounts without owners, which one worker wakes for their
-// votes. Only Hawser supports it.
+// servedTransfers is like [twoPhaseTransfers] for accounts without owners, for which one worker votes.
+// Only Hawser supports it.
 func servedTransfers(st store, clients int) job {
 	s, ok := st.(*hawserStore)
 	if !ok {
@@ -23,7 +23,7 @@ func servedTransfers(st store, clients int) job {
 		caller := hawserParticipants{client: s.client(client)}
 		return caller.transfer(ctx, l.accounts[client], amount)
 	})
-	worker := &hawserParticipants{client: s.client(0), cancel: func() {}}
+	worker := &hawserParticipants{client: s.client(0), cancel: func() {}, errs: make([]error, 1)}
 	j.start = func(ctx context.Context) error {
 		ctx, worker.cancel = context.WithCancel(ctx)
 		service := agent.Service[[]byte]{Prefix: fmt.Sprint("served-", clients), Config: agent.Config[[]byte]{Codec: rawCodec{}}}

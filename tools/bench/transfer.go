@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 )
 
 const openingBalance = 1_000_000_000
@@ -18,28 +19,37 @@ type account struct {
 	name    string
 	version int64
 	balance int64
+	// padding is the number of bytes that follow the state's first KiB, and never change.
+	padding int
 }
 
 // after returns the next version of a, with change added to its balance.
 func (a account) after(change int64) account {
-	return account{name: a.name, version: a.version + 1, balance: a.balance + change}
+	a.version++
+	a.balance += change
+	return a
 }
 
 // state returns the balance, followed by random bytes that no system can compress.
 func (a account) state() []byte {
-	state := binary.BigEndian.AppendUint64(make([]byte, 0, stateSize), uint64(a.balance))
+	state := binary.BigEndian.AppendUint64(make([]byte, 0, stateSize+a.padding), uint64(a.balance))
 	for len(state) < stateSize {
 		state = binary.BigEndian.AppendUint64(state, rand.Uint64())
 	}
-	return state
+	return append(state, padding()[:a.padding]...)
 }
+
+// largePadding is the padding of a large account.
+const largePadding = 200_000 - stateSize
+
+var padding = sync.OnceValue(func() []byte { return states(1, largePadding)(0) })
 
 // parseAccount is the inverse of [account.state].
 func parseAccount(name string, version int64, state []byte) (account, error) {
-	if len(state) != stateSize {
-		return account{}, fmt.Errorf("account %s has %d bytes instead of %d", name, len(state), stateSize)
+	if len(state) != stateSize && len(state) != stateSize+largePadding {
+		return account{}, fmt.Errorf("account %s has the unexpected size of %d bytes", name, len(state))
 	}
-	return account{name: name, version: version, balance: int64(binary.BigEndian.Uint64(state))}, nil
+	return account{name: name, version: version, balance: int64(binary.BigEndian.Uint64(state)), padding: len(state) - stateSize}, nil
 }
 
 // accountPair holds the payer and the payee of one client.
@@ -111,15 +121,19 @@ func (l ledger) job(transfer func(ctx context.Context, client int, amount int64)
 // implies that the money adds up.
 func (l ledger) check(ctx context.Context, client int) error {
 	for _, want := range l.accounts[client] {
-		got, err := l.bank.loadAccount(ctx, client, want.name)
-		if err != nil {
+		if err := l.checkAccount(ctx, client, want); err != nil {
 			return err
-		}
-		if got != want {
-			return fmt.Errorf("%w: the store has %+v, but the acknowledged transfers result in %+v", errWrongResult, got, want)
 		}
 	}
 	return nil
+}
+
+func (l ledger) checkAccount(ctx context.Context, client int, want account) error {
+	got, err := l.bank.loadAccount(ctx, client, want.name)
+	if err == nil && got != want {
+		return fmt.Errorf("%w: the store has %+v, but the acknowledged transfers result in %+v", errWrongResult, got, want)
+	}
+	return err
 }
 
 // transfers moves money between two accounts of one owner, in one transaction.
@@ -135,12 +149,21 @@ func transfers(st store, clients int) job {
 }
 
 // twoPhaseTransfers moves money between two accounts whose owners each prepare their side.
-func twoPhaseTransfers(st store, clients int) job {
+func twoPhaseTransfers(st store, clients int) job { return paddedTransfers(st, clients, 0) }
+
+// largeTransfers is like [twoPhaseTransfers] for states of 200 KB, of which each transfer changes 1 KiB.
+func largeTransfers(st store, clients int) job { return paddedTransfers(st, clients, largePadding) }
+
+func paddedTransfers(st store, clients, padding int) job {
 	b, ok := st.(twoPhaseBank)
 	if !ok {
 		return job{}
 	}
-	l := newLedger(b, "two-phase", clients)
+	l := newLedger(b, fmt.Sprint("two-phase-", padding), clients)
+	for client := range l.accounts {
+		l.accounts[client][0].padding = padding
+		l.accounts[client][1].padding = padding
+	}
 	var started []participants
 	j := l.job(func(ctx context.Context, client int, amount int64) error {
 		return started[client].transfer(ctx, l.accounts[client], amount)

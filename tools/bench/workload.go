@@ -73,7 +73,7 @@ var defaultWorkloads = []workload{
 	{name: "leader-frozen", title: "gap in writes when the leader is frozen", fault: syscall.SIGSTOP},
 }
 
-var allWorkloads = slices.Concat(defaultWorkloads, distanceWorkloads)
+var allWorkloads = slices.Concat(defaultWorkloads, distanceWorkloads, paymentWorkloads)
 
 const stateSize = 1024
 
