@@ -28,7 +28,7 @@ func decodeFor(t *testing.T, r route, query, body string) error {
 // optional lists the routes whose body may be missing, because the path fully specifies the action.
 var optional = []string{
 	"POST /v1/states", "POST /v1/renew", "POST /v1/open/{name...}", "POST /v1/rollback-to/{name...}",
-	"PUT /v1/quarantine/{name...}", "DELETE /v1/quarantine/{name...}", "POST /v1/stream-urls/{name...}",
+	"PUT /v1/quarantine/{name...}", "DELETE /v1/quarantine/{name...}", "POST /v1/stream-urls/{name...}", "POST /v1/votes",
 }
 
 // Claim: every route with a JSON body rejects an empty or ambiguous body, so that a missing setting
