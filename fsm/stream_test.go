@@ -272,6 +272,42 @@ func TestStreams_Limits(t *testing.T) {
 	})
 }
 
+// Claim: a full stream expires only as many old events as a new chunk needs. Below level 11, it refuses the chunk.
+func TestStreams_FullStreamKeepsTheNewestEvents(t *testing.T) {
+	const chunkSize, fitting = 128 << 10, 511
+	large := chunks("x", "1", strings.Repeat("1", chunkSize))
+	for _, level := range []uint32{table.Level10, table.Level11} {
+		s := streamTester{newQueueTester(t, level)}
+		s.do(s.saving("a"))
+		for range fitting {
+			s.stamp += int64(10 * time.Millisecond)
+			s.do(s.appending("a", large))
+		}
+		if p := s.page("a"); len(p.Events) != fitting {
+			t.Fatalf("level %d: a stream below its limit has %d events, want %d", level, len(p.Events), fitting)
+		}
+		if level == table.Level10 {
+			s.wantRefusal(s.appending("a", large), hawser.ErrStorageFull)
+			continue
+		}
+		s.do(s.appending("a", large))
+		s.do(s.appending("a", chunks("x", "2", strings.Repeat("2", chunkSize))))
+		s.checkUsage()
+		p := s.page("a")
+		if got := p.Expired - p.Begun; got != 2 {
+			t.Errorf("%d events have expired, want 2", got)
+		}
+		if reset := p.Events[len(p.Events)-2]; reset.Type != hawser.StreamReset {
+			t.Errorf("the second attempt follows the event %v, want a reset", reset.Type)
+		}
+		s.stamp += int64(time.Hour) + 1
+		s.expire()
+		if p := s.page("a"); len(p.Events) != 0 {
+			t.Errorf("%d events outlive their TTL", len(p.Events))
+		}
+	}
+}
+
 // Under random commands the usage stays exact, numbers are never reused, replicas agree however they
 // batch the log, and expiry leaves no events, steps or index entries.
 func TestStreams_Random(t *testing.T) {

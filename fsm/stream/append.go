@@ -119,6 +119,9 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 	if err := s.create(tx); err != nil {
 		return table.Result{}, err
 	}
+	if err := s.evict(tx, uint64(c.growth())); err != nil {
+		return table.Result{}, err
+	}
 	wasIdle := tx.State.Time-s.window >= int64(2*time.Second)
 	c.register(s, tx.State.Time, a.Epoch)
 	w := &edit{tx: tx, stream: s, agent: a}
@@ -169,7 +172,7 @@ func (c *Append) checkLimits(tx *table.Tx, s *record) (refusal, err error) {
 			"the stream has reached its limit of %d appends per second; send more values in each append", maxAppends), nil
 	case size == 0:
 		return nil, nil
-	case s.bytes+size > maxBytes:
+	case s.bytes+size > maxBytes && tx.State.Level < table.Level11: // later levels evict
 		return hawser.Errorf(hawser.CodeStorageFull, opAppend, c.Agent.String(),
 			"the stream has reached its limit of %d MiB; stream less, or let its events expire sooner", maxBytes>>20), nil
 	}

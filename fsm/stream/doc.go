@@ -27,6 +27,9 @@
 // The leader lists the streams with old events ([Due]) and proposes [Expire]. The record of a stream
 // outlives its events, so that readers learn of the expiry. [Erase] removes it with the agent.
 //
+// From [table.Level11] on, an [Append] to a full stream expires the oldest events early. Readers learn of
+// an expiry, whereas only the writer would learn of a refused chunk.
+//
 // Neither archives nor the trash contain streams. [MarkLost] therefore gives a restored or undeleted
 // agent a stream whose beginning has expired.
 //

@@ -70,38 +70,20 @@ func (c *Expire) Apply(tx *table.Tx) (table.Result, error) {
 // expire removes the stream's expired batches of events until the byte budget is used up. It then
 // schedules the stream's next expiry.
 func (s *record) expire(tx *table.Tx, budget *int) error {
-	var (
-		old         []uint64
-		steps       []string
-		next, freed = int64(0), uint64(0)
-		now         = tx.State.Time
-	)
+	var old removal
+	next, now := int64(0), tx.State.Time
 	err := s.scan(tx, s.expired, func(b *batch, last, size uint64) bool {
 		if b.time+s.ttl > now {
 			next = max(b.time+s.ttl, now+s.ttl/expireRounds)
 			return false
 		}
-		old, freed = append(old, last), freed+size
-		for _, r := range b.runs {
-			if len(steps) == 0 || steps[len(steps)-1] != r.step {
-				steps = append(steps, r.step)
-				*budget -= batchCost
-			}
-		}
-		*budget -= int(size) + batchCost
+		*budget -= old.add(b, last, size)
 		return *budget > 0
 	})
 	if err != nil {
 		return err
 	}
-	for _, last := range old {
-		tx.Drop(s.batchKey(last))
-		s.expired = last
-	}
-	if err := s.expireSteps(tx, steps); err != nil {
-		return err
-	}
-	if err := s.resize(tx, s.bytes-freed); err != nil {
+	if err := s.remove(tx, old); err != nil {
 		return err
 	}
 	switch {
@@ -111,6 +93,55 @@ func (s *record) expire(tx *table.Tx, budget *int) error {
 		s.schedule(tx, next)
 	}
 	return nil
+}
+
+// evict expires the oldest batches early, until size more bytes fit into the stream.
+func (s *record) evict(tx *table.Tx, size uint64) error {
+	if size == 0 || s.bytes+size <= maxBytes {
+		return nil
+	}
+	var old removal
+	err := s.scan(tx, s.expired, func(b *batch, last, batchSize uint64) bool {
+		old.add(b, last, batchSize)
+		return s.bytes-old.bytes+size > maxBytes
+	})
+	if err != nil {
+		return err
+	}
+	return s.remove(tx, old)
+}
+
+// removal selects the oldest batches of a stream.
+type removal struct {
+	// batches holds the number of each batch's last event.
+	batches []uint64
+	steps   []string
+	bytes   uint64
+}
+
+// add selects the next batch, and returns its cost in the unit of expireBudget.
+func (r *removal) add(b *batch, last, size uint64) (cost int) {
+	r.batches = append(r.batches, last)
+	r.bytes += size
+	for _, run := range b.runs {
+		if len(r.steps) == 0 || r.steps[len(r.steps)-1] != run.step {
+			r.steps = append(r.steps, run.step)
+			cost += batchCost
+		}
+	}
+	return cost + int(size) + batchCost
+}
+
+// remove deletes the selected batches, and marks their events as expired.
+func (s *record) remove(tx *table.Tx, old removal) error {
+	for _, last := range old.batches {
+		tx.Drop(s.batchKey(last))
+		s.expired = last
+	}
+	if err := s.expireSteps(tx, old.steps); err != nil {
+		return err
+	}
+	return s.resize(tx, s.bytes-old.bytes)
 }
 
 // expireSteps deletes the record of each listed step of the stream if all output chunks of that
