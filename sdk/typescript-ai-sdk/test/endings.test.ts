@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
 import { isStepCount, tool } from "ai";
+import { HawserError } from "hawserdb";
 import { z } from "zod";
 import { emptyState, noSpaceId, type State } from "../src/format.js";
 import { savedSteps } from "../src/index.js";
@@ -266,19 +267,15 @@ describe("a request ends", { concurrency: true }, () => {
 
 test("a chat with a full stream answers, resumes and refuses", async (t) => {
   const app = new Application();
-  const fill = (size: number) =>
-    app.hawser.run(
-      app.agent.name,
-      async (turn) => {
-        for (;;) {
-          await turn.stream("x".repeat(size));
-          if (size < 60_000) await turn.save(); // one value in each append
-        }
-      },
-      { start: {}, ttl: 60_000 },
+  const call = app.hawser.call.bind(app.hawser);
+  const refuseChunks: typeof call = (method, path, options) => {
+    const hasChunks = path.startsWith("stream") && Buffer.from(options?.body ?? "").includes('"values"');
+    if (!hasChunks) return call(method, path, options);
+    return Promise.reject(
+      Reflect.construct(HawserError, [{ code: "storage_full", retry: "never", detail: "the quota is used up" }]),
     );
-  await app.chats.agent("a").save({ messages: [], chunks: [] });
-  for (const size of [60_000, 20_000, 1000, 30]) await assert.rejects(fill(size), { code: "storage_full" });
+  };
+  t.mock.method(app.hawser, "call", refuseChunks);
   const page = await app.start(t);
   const [long, gate] = ["y".repeat(40_000), Promise.withResolvers<void>()];
   app.responses.push(async function* () {
@@ -298,6 +295,7 @@ test("a chat with a full stream answers, resumes and refuses", async (t) => {
   assert.deepEqual(lines(page.messages), ["one", `short ${long}`]);
   assert.deepEqual(lines(other.messages), ["one", `short ${long}`, "two", "Done"]);
   assert.equal(app.calls.model, 2);
+  assert.match(app.logged.join(), /continues without streaming/);
 
   assert.match(await (await app.chats.send("a", { messages: [message] })).text(), /already has a message with this id/);
 });
