@@ -182,3 +182,58 @@ def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db, monkeyp
     monkeypatch.setattr(AsyncStep, "_wait", wait_and_expire)
     monkeypatch.setattr(suspension, "_delay_for_replay", lambda *_, **__: 0)
     assert advance(db, impatient, "a") == "timed out"
+
+
+class Crash(BaseException):
+    pass
+
+
+def sender_of(*texts, error=Crash):
+    """Return a workflow whose step sends messages to the run "a", and then fails once."""
+    errors = [error()]
+
+    def notify():
+        for text in texts:
+            durable.send("a", text)
+        if errors:
+            raise errors.pop()
+
+    return durable.workflow(name="sender")(lambda run: run.step("notify", notify, pause=0.001))
+
+
+@pytest.mark.parametrize("is_read_meanwhile", [False, True])
+def test_a_repeated_step_sends_each_message_once(db, is_read_meanwhile):
+    receiver, sender = collect.start("a", 3), sender_of("tick", "tick")
+    with pytest.raises(Crash):
+        sender.run("b")
+    if is_read_meanwhile:
+        advance(db, collect, "a", args=[3])
+    sender.run("b")
+    receiver.send("end")
+    assert collect.run("a", 3) == ["tick", "tick", "end"]
+
+
+def test_a_repeated_step_succeeds_although_its_message_has_ended_the_run(db):
+    collect.start("a", 1)
+    sender = sender_of("stop")
+    with pytest.raises(Crash):
+        sender.run("b")
+    assert collect.run("a", 1) == ["stop"]
+    sender.run("b")
+    with pytest.raises(Invalid, match="receives no more messages"):
+        sender.run("c")
+
+
+def test_equal_messages_of_other_steps_and_runs_all_arrive(db):
+    @durable.workflow
+    async def ticks(run):
+        for _ in range(2):
+            await run.step("tick", durable.send_async, "a", "tick")
+
+    collect.start("a", 8)
+    for run in ("b", "c", "b"):
+        ticks.run(run)
+        db.agent(f"runs/{run}").delete()
+    sender_of("tick", error=ConnectionError).run("d")
+    durable.send("a", "end")
+    assert collect.run("a", 8) == [*["tick"] * 7, "end"]

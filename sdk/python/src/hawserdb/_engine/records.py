@@ -143,6 +143,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
     unkept: str  # the step has succeeded, and this text explains why its result was not stored
     skipped: list[str]  # the answers that the step's last attempt has missed, or lost to a cancel
     sent: float  # when the message of a receive arrived, in the cluster's time; old records lack it
+    message_id: str  # identifies a message from a step, so that the run can drop its repeats
     timed_out: bool  # the receive ended without a message, so the result is its default
     # The step's changes to the context object that an agent framework passes to its tools. A replay
     # skips the step, and applies these changes instead.
@@ -188,7 +189,7 @@ Field = Literal[
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
     "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
     "equal_request", "within", "follows", "revision", "sources", "collected", "skipped", "agent",
-    "shifted", "input",
+    "shifted", "input", "message_id",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

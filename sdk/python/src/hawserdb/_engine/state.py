@@ -112,7 +112,7 @@ class RunState(Result, total=False):
     # Fields for messages and children.
 
     # The messages that the workflow has not received yet, oldest first. Each has the fields
-    # "result", "result_types" and "sent", which a receive copies into its record.
+    # "result", "result_types", "sent" and "message_id", which a receive copies into its record.
     inbox: list[StepRecord]
     # For each child run that may be active, how often it has notified this run that it has ended.
     children: dict[str, int]

@@ -61,7 +61,7 @@ from .records import (
 from .scope import StepState, ask_to_continue, ask_to_keep
 
 # The fields that move between an entry of the inbox and the record of a receive.
-MESSAGE: tuple[Field, ...] = ("result", "result_types", "sent")
+MESSAGE: tuple[Field, ...] = ("result", "result_types", "sent", "message_id")
 
 
 def reach(step: StepState) -> None:

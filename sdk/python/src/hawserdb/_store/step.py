@@ -82,6 +82,10 @@ class Step(abc.ABC):
     def lose_claim(self, fence: str, error: HawserError) -> None:
         """Record that a node has rejected a fence."""
 
+    def identity(self) -> str:
+        """Return a text that is equal only for the attempts of this step, or "" if none is."""
+        return ""
+
     def calling(self) -> contextlib.AbstractContextManager[object]:
         """Enclose a call that may have to wait for other agents."""
         return contextlib.nullcontext()

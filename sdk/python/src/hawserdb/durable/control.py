@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import hashlib
 import json
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -31,6 +32,7 @@ from .._engine.state import (
 )
 from .._leases.hold import TTL, Hold
 from .._store.agent import Agent, Owned
+from .._store.step import current_scope
 from . import inspection
 from ._journal.claim import MIN_PAUSE, log
 from ._journal.journal import (
@@ -39,6 +41,7 @@ from ._journal.journal import (
     CLEANED,
     DONE,
     FORMAT,
+    MESSAGE_ID,
     OPEN,
     PREFIX,
     STATUS,
@@ -53,6 +56,7 @@ from ._journal.journal import (
     is_retried,
     labels_of,
     load_run,
+    message_ids,
     values_of,
 )
 from ._journal.pages import steps_in
@@ -186,7 +190,8 @@ def save_if_unowned(
 def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa: A002
     """Send a message to a run, which reads it with :meth:`durable.Run.receive`.
 
-    The call does not wait for the run.
+    The call does not wait for the run. If a durable step sends the message, the run receives it
+    once, even if the step is repeated.
 
     Args:
         id: The id of the run.
@@ -205,14 +210,47 @@ def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa:
         ensure_ascii=False,
         separators=(",", ":"),
     )
-    labels = inspection.newest(agent)[0].labels
-    if labels[STATUS] in (DONE, CANCELLED):
-        raise Invalid(f"run {id!r} is {labels[STATUS]} and receives no more messages")
+    data = payload.encode(errors="backslashreplace")
+    with _message_id(agent, data) as message_id:
+        status = inspection.newest(agent)[0].labels[STATUS]
+        if status in (DONE, CANCELLED):
+            if message_id and _has_message(agent, message_id):
+                return  # an earlier attempt has sent the message, which may have ended the run
+            raise Invalid(f"run {id!r} is {status} and receives no more messages")
+        labels = {TYPED: "true", MESSAGE_ID: message_id} if message_id else {TYPED: "true"}
+        try:
+            agent.send(data, labels=labels)
+        finally:
+            if hawser is None:  # the client was created only for this call
+                agent._db._sender.close()
+
+
+@contextlib.contextmanager
+def _message_id(recipient: Agent, data: bytes) -> Iterator[str]:
+    """Yield the id that a message has in each attempt of the caller's durable step, or ""."""
+    scope = current_scope()
+    step = scope.step.identity() if scope else ""
+    if not (scope and step):
+        yield ""
+        return
+    content = recipient._db.namespace, recipient.name, hashlib.sha256(data).hexdigest()
+    number = scope.occurrences.take(content)
     try:
-        agent.send(payload.encode(errors="backslashreplace"), labels={TYPED: "true"})
-    finally:
-        if hawser is None:  # the client was created only for this call
-            agent._db._sender.close()
+        yield hashlib.sha256(ascii([step, scope.effect, content, number]).encode()).hexdigest()[:24]
+    except BaseException:
+        scope.occurrences.give_back(content, number)
+        raise
+
+
+def _has_message(run: Agent, message_id: str) -> bool:
+    """Report whether a message with an id has reached a run that has ended."""
+    after = 0
+    while page := run._inbox(after, 0):
+        if any(message.labels.get(MESSAGE_ID) == message_id for message in page):
+            return True
+        after = page[-1].number
+    state = load_run(run)
+    return message_id in message_ids(state, steps_in(state["steps"]))
 
 
 def retry(id: str, *, hawser: Hawser | None = None) -> None:  # noqa: A002

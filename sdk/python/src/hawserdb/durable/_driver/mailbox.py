@@ -33,6 +33,7 @@ from .._journal.journal import (
     CANCELLED,
     DONE,
     FORMAT,
+    MESSAGE_ID,
     NOTICE,
     OPEN,
     SLEEPING,
@@ -42,6 +43,7 @@ from .._journal.journal import (
     Journal,
     agent_of,
     load_run,
+    message_ids,
     result_of,
     values_of,
 )
@@ -79,6 +81,7 @@ class Mailbox:
         self._watchers: dict[str, set[Future[None]]] = {}  # the waiters for each source
         self._listener: threading.Thread | None = None
         self._interrupt = Interrupt(now)
+        self._message_ids: set[str] | None = None  # collected at the first message with an id
         self.has_read = False
         """Whether this execution has tried to read the inbox, successfully or not."""
 
@@ -183,6 +186,9 @@ class Mailbox:
     def _accept(self, message: Message) -> None:
         """Store a message for the workflow in the journal, or note that a child run has ended."""
         source = message.labels.get(NOTICE, MESSAGES)
+        message_id = message.labels.get(MESSAGE_ID, "")
+        if message_id and not self._add_message_id(message_id):
+            return
         sent = message.sent_at.timestamp()
         suspension = self._about.get("waits")
         if suspension and source in suspension["for"]:
@@ -190,8 +196,19 @@ class Mailbox:
         if NOTICE in message.labels:
             self._note_end(source)
         else:
-            self._about.setdefault("inbox", []).append({**_value_of(message), "sent": sent})
+            entry: StepRecord = {**_value_of(message), "sent": sent}
+            if message_id:
+                entry["message_id"] = message_id
+            self._about.setdefault("inbox", []).append(entry)
             self.wake(MESSAGES)
+
+    def _add_message_id(self, message_id: str) -> bool:
+        """Remember the id of a message, and report whether the id is new to the run."""
+        if self._message_ids is None:
+            self._message_ids = message_ids(self._about, self._journal.steps())
+        is_new = message_id not in self._message_ids
+        self._message_ids.add(message_id)
+        return is_new
 
     def _note_end(self, child: str) -> None:
         with self._journal.changing:

@@ -45,6 +45,14 @@ class DurableStep(Step):
             own = self.agent
             return Position(own.hold.fence, own.head, scope)
 
+    def identity(self) -> str:
+        """Return a text that is equal only for the attempts of this step."""
+        journal = self._execution.journal
+        with self._execution.saving():
+            journal.save_attempts()  # binds the key to this step
+        started_at = journal.about.get("started_at", 0)  # distinguishes runs that reuse an id
+        return ascii([self.agent._db.namespace, journal.id, started_at, self._key])
+
     def lose_claim(self, fence: str, error: HawserError) -> None:
         """End the claim with a fence, so that the next position claims the run again."""
         hold = self.agent.hold

@@ -79,6 +79,7 @@ PARENT = "hawser.parent"
 # The label of a notice: the message by which a child run tells its parent that it ended or failed.
 NOTICE = "hawser.run-ended"
 TYPED = "hawser.run-value"  # the label of a message that contains a value with its Python types
+MESSAGE_ID = "hawser.run-message"  # the label that is equal for a step's message and its repeats
 MAX_PARENT_ID = 300  # the max number of bytes of a parent's id that its child's id repeats
 ANNOUNCED: Final = "announced"  # the name of the field RunState.announced
 STABLE = (
@@ -260,6 +261,12 @@ def _own_children(run_id: str, state: RunState, active: Collection[str]) -> list
     if has_begun_cleanup(state):
         return []
     return [child for child in active if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
+
+
+def message_ids(state: RunState, steps: Mapping[str, StepRecord]) -> set[str]:
+    """Return the ids of the messages that a run has taken from its inbox, received or not."""
+    records = [*state.get("inbox", ()), *steps.values()]
+    return {record["message_id"] for record in records if "message_id" in record}
 
 
 def is_retried(questions: Questions) -> bool:
