@@ -20,12 +20,13 @@ from outside import working
 from runs import advance, idle_in
 from wait import until
 
-from hawserdb import Hawser, HawserError, Invalid, Unavailable, durable
+from hawserdb import Busy, Hawser, HawserError, Invalid, Unavailable, durable
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.http import Transport
 from hawserdb._workers import queue as _queue
 from hawserdb._workers.queue import Claimer
 from hawserdb.durable._driver import suspension
+from hawserdb.durable._runner.queued import LocalWorker
 from hawserdb.durable._worker.capacity import Capacity, Job
 
 SECOND = datetime.timedelta(seconds=1)
@@ -433,3 +434,77 @@ def test_the_samples_of_the_manual_run(db, page):
     )
     exec("\n".join(blocks), {"__name__": "manual"})
     assert list(durable.list(ended=True))
+
+
+def test_children_of_run_obey_an_integer_limit(db, monkeypatch):
+    gate, refused, slot = Gate(), set(), LocalWorker.slot
+
+    @contextlib.contextmanager
+    def observed_slot(*args):
+        try:
+            with slot(*args):
+                yield
+        except Busy:
+            refused.add(threading.get_ident())
+            raise
+
+    monkeypatch.setattr(LocalWorker, "slot", observed_slot)
+    job = durable.workflow(name="job", limit=2)(lambda run, n: run.step("work", gate, n))
+    parent = durable.workflow(name="parent")(
+        lambda run: [child.result() for child in [run.spawn(job, n) for n in range(3)]]
+    )
+    with gate:
+        result = in_thread(parent.run, "a")
+        until(lambda: len(gate.entered) == 3 or (refused and len(gate.entered) == 2))
+        assert len(gate.entered) == 2
+    assert result.result(120) == [None] * 3
+
+
+def test_a_child_of_run_frees_its_slot_while_it_waits_for_its_own_child(db):
+    @durable.workflow(limit=1)
+    def depth(run, left):
+        return run.call(depth, left - 1) + 1 if left else 0
+
+    assert depth.run("a", 2) == 2
+
+
+def test_run_fails_if_its_token_cannot_apply_the_limit_of_a_child(db, monkeypatch):
+    def deny(*_, **__):
+        raise HawserError("the role write is missing", code="permission_denied")
+
+    calls = []
+    job = durable.workflow(name="job", limit=durable.Limit(1))(
+        lambda run: run.step("work", calls.append, 1)
+    )
+    parent = durable.workflow(name="parent")(lambda run: run.call(job))
+    with monkeypatch.context() as patches:
+        patches.setattr(Claimer, "claim", deny)
+        with pytest.raises(Invalid, match="cannot apply the limit of the child"):
+            parent.run("a")
+        assert calls == []
+        job.run("b")  # only children wait for their limit
+    parent.run("a")
+    assert calls == [1, 1]
+
+
+def test_a_run_whose_limit_key_fails_waits_for_a_correct_key(db):
+    calls = []
+
+    def deployed(key):
+        @durable.workflow(name="job", limit=durable.Limit(1, key=key))
+        def job(run, order):
+            run.on_cancel("undo", calls.append, "undo")
+            return run.ask("Go?")
+
+        return job
+
+    correct, wrong = deployed(lambda order: order["id"]), deployed(lambda order: order["tenant"])
+    advance(db, correct, "cancelled", args=[{"id": 1}])
+    durable.cancel("cancelled")
+    correct.start("a", {"id": 2})
+    with working(db, wrong):
+        until(lambda: calls == ["undo"])
+        until(lambda: "KeyError('tenant')" in str(db.call("GET", "agents/runs/a").json()))
+        assert not durable.status("a").questions
+    with working(db, correct):
+        until(lambda: durable.status("a").questions)

@@ -31,6 +31,10 @@ RATE_WAIT: Final = "rate_wait"
 QUEUED = -1
 
 
+class LimitError(Invalid):
+    """A run does not start, because this process cannot apply its limit."""
+
+
 @dataclass(frozen=True)
 class Limit:
     """A limit that holds across all workers, for ``limit=`` of :func:`durable.workflow`.

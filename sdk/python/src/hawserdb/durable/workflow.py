@@ -30,7 +30,7 @@ from .._client.aio import _call, _poll
 from .._client.client import Hawser, client_of
 from .._codec import state as _state
 from .._codec.values import Values
-from .._engine.state import Parent, RunState
+from .._engine.state import Parent, RunState, is_cancelled
 from .._leases.hold import TTL
 from .._store.agent import Agent, Owned
 from .._tasks.calls import in_thread
@@ -76,7 +76,7 @@ from ._journal.journal import (
 )
 from ._journal.wait import wait_for
 from ._runner.admission import admit
-from ._runner.queued import ChildClaims, await_message
+from ._runner.queued import ChildClaims, LocalWorker, await_message
 from ._runner.resume import resume
 from ._series.schedule import EPOCH
 from ._series.series import Series
@@ -84,7 +84,7 @@ from .aio import AnyHawser, sync_client
 from .control import propagate_cancellation, save_if_unowned
 from .handle import AsyncRunHandle, RunHandle
 from .inspection import RunCancelled, await_result
-from .limit import DEFINED, Limit, limit_labels
+from .limit import DEFINED, Limit, LimitError, limit_labels
 from .run import AsyncRun, Run
 from .stopped import Stopped
 
@@ -222,27 +222,28 @@ class WorkflowFunction(Callee[P, R]):
         bound = signature_of(self._function).bind(None, *args, **kwargs)
         return bound.args[1:], dict(sorted(bound.kwargs.items()))
 
-    def _limit_of(self, state: RunState, *, strict: bool = True) -> RunState:
-        """Return the fields that put a run under this workflow's limit, given the run's input.
-
-        If the limit's key function fails, raise its error. Without ``strict``, use the empty key.
-        """
+    def _limit_of(self, state: RunState) -> RunState:
+        """Return the fields that put a run under this workflow's limit, given the run's input."""
         if not self._limit:
             return {}
-        key = ""
-        try:
-            if self._limit.key:
-                key = self._limit._key_of(self._function, *_unpack_input(state))
-        except Exception as error:
-            if strict:
-                raise
-            log.warning(
-                "the limit key of workflow %r has failed, so the run counts as one without a key: "
-                "%r",
-                self.name,
-                error,
-            )
+        key = self._limit._key_of(self._function, *_unpack_input(state)) if self._limit.key else ""
         return {"limit": self._limit._labels(self.full_name, key), DEFINED: self._limit_definition}
+
+    def _admit(self, grant: Grant, journal: Journal) -> bool:
+        """Apply this workflow's limit to a run from the queue, and report whether it may continue.
+
+        Raise LimitError if the key function fails, because any other key could exceed the limit.
+        """
+        try:
+            fields = self._limit_of(journal.about)
+        except Exception as error:
+            if is_cancelled(journal.about):  # the stored limit applies to the cleanup
+                return True
+            raise LimitError(
+                f"run {journal.id!r} cannot continue, because the limit key of workflow "
+                f"{self.name!r} has raised {error!r}; correct the key function, or cancel the run"
+            ) from error
+        return admit(grant, journal, fields)
 
     def _create(
         self,
@@ -405,7 +406,7 @@ class WorkflowFunction(Callee[P, R]):
         takes over when that process dies. While the run waits for a person or a time, so does the
         call. A run that had failed is retried, except that a step with ``once`` is not repeated.
         The run's children are executed in this process too, unless a worker takes them. The
-        children wait for their :class:`durable.Limit`, but the run itself does not.
+        children wait for their limits, but the run itself does not.
 
         Args:
             id: The id of the run, as for :meth:`durable.WorkflowFunction.start`.
@@ -421,6 +422,7 @@ class WorkflowFunction(Callee[P, R]):
 
         Raises:
             RunCancelled: The run was cancelled.
+            Invalid: This process cannot apply the limit of a child. The run stays open.
             Exception: The error that ended the workflow, or an error of ``start``.
         """
         is_async = inspect.iscoroutinefunction(self._function)
@@ -473,14 +475,18 @@ class WorkflowFunction(Callee[P, R]):
         skip_time: bool,
         runner: LoopRunner | None = None,
         stop: Future[None] | None = None,
-        queue: ChildClaims | None = None,
     ) -> Any:
         """Continue a run in this process whenever it is due, and return its result.
 
-        Raise Stopped when ``stop`` is done. ``queue`` is set for a child run that has a concurrency
-        or rate limit, and grants the run to this process when the limit allows it.
+        Raise Stopped when ``stop`` is done.
         """
-        return _LocalRun(self, agent, ttl, skip_time, runner, stop, queue).finish()
+        worker = LocalWorker(stop)
+        try:
+            return _LocalRun(self, agent, ttl, skip_time, runner, worker).finish()
+        except Stopped:
+            if worker.error:
+                raise worker.error from worker.error.__cause__
+            raise
 
     def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> R:  # noqa: A002
         """Wait until a run is done, and return its result.
@@ -534,7 +540,7 @@ class WorkflowFunction(Callee[P, R]):
         """Execute the rest of a run that this process owns, and return the result."""
         journal = Journal(own)
         with contextlib.closing(journal.claim):
-            if grant and not admit(grant, journal, self._limit_of(journal.about, strict=False)):
+            if grant and not self._admit(grant, journal):
                 raise Stopped
             self._resume(journal, on_begin, runner, retry=retry)
         if "cancelled" in journal.about:
@@ -574,40 +580,48 @@ class _LocalRun:
         ttl: float,
         skip_time: bool,
         runner: LoopRunner | None,
-        stop: Future[None] | None,
-        queue: ChildClaims | None,
+        worker: LocalWorker,
+        parent: _LocalRun | None = None,
     ) -> None:
         self._workflow = workflow
         self._agent = agent
         self._ttl = ttl
         self._skip_time = skip_time
         self._runner = runner
+        self._worker = worker
         # Done when the call of run() or run_async() is interrupted, or the parent run has ended.
-        self._stop = stop
-        self._queue = queue  # set if this run is a child that has to wait for its limit
+        self._stop: Future[None] = parent._ended if parent else worker.stop
+        # Without a timeout, a claim keeps its place in the queue, but does not notice the stop.
+        self._claim_timeout = PAUSE if parent or worker.is_interruptible else None
+        # Only a child waits for its limits: for a Limit in the queue, for an integer at the worker.
+        self._queue: ChildClaims | None = parent._child_claims if parent and workflow._limit else None
+        self._max_per_worker = workflow._max_per_worker if parent and not skip_time else None
         self._clock = Clock(agent._db._clock, skips=skip_time)
         self._executions = 0
         self._was_claimed = False
         self._ended: Future[None] = Future()  # stops the children
         self._children: dict[str, Future[Any]] = {}
-        self._child_claims = None if skip_time else ChildClaims(ttl, self._ended)
+        self._child_claims: ChildClaims | None = None if skip_time else ChildClaims(ttl, self._ended)
         # A run under a concurrency limit is suspended while it waits for its child runs. Otherwise
         # it would keep its slot in the limit, which the children may need.
-        self._gives_way = bool(workflow._limit and workflow._limit.concurrency) and not skip_time
+        has_slot = self._max_per_worker or (workflow._limit and workflow._limit.concurrency)
+        self._gives_way = bool(has_slot) and not skip_time
 
     def finish(self) -> Any:
         """Continue the run whenever it is due, and return its result."""
         try:
-            while not (self._stop and self._stop.done()):
+            while not self._stop.done():
                 executions_before = self._executions
                 try:
                     self._await_due()
                     with contextlib.suppress(Stopped, OwnershipLost):
                         return self._claim_and_continue()
                 except HawserError as error:
-                    # An error before the workflow was called can only come from the cluster.
-                    is_outage = error.retry != "never" and self._executions == executions_before
-                    if not is_outage:
+                    # Before the workflow is called, only the cluster or a limit can cause an error.
+                    has_begun = self._executions != executions_before
+                    if isinstance(error, LimitError) and not has_begun:
+                        self._worker.fail(error)  # no notice would ever wake the parent
+                    if error.retry == "never" or has_begun:
                         raise
                     run_id = self._agent.name.removeprefix(PREFIX)
                     log.warning("retrying run %r shortly: %s", run_id, error)
@@ -638,13 +652,15 @@ class _LocalRun:
         workflow, agent, queue = self._workflow, self._agent, self._queue
         with contextlib.ExitStack() as stack:
             try:
+                if self._max_per_worker:
+                    stack.enter_context(self._worker.slot(workflow.full_name, self._max_per_worker))
                 grant = queue.claim(agent, workflow._limit_definition) if queue else None
                 if grant:
                     own = grant.own
                     stack.callback(grant.release)
                 else:
-                    timeout = PAUSE if self._stop else None
-                    own = stack.enter_context(agent.claim(ttl=self._ttl, timeout=timeout))
+                    claim = agent.claim(ttl=self._ttl, timeout=self._claim_timeout)
+                    own = stack.enter_context(claim)
             except Busy:
                 raise Stopped from None
             self._was_claimed = True
@@ -654,7 +670,7 @@ class _LocalRun:
     def _on_begin(self, execution: Execution) -> None:
         self._executions += 1
         execution.clock = self._clock
-        execution.draining = self._stop or execution.draining
+        execution.draining = self._stop
         execution.host.run_child = self._run_child
         execution.journal.claim.gives_way = self._gives_way
 
@@ -663,11 +679,10 @@ class _LocalRun:
         if child in self._children and not self._children[child].done():
             return
         agent = agent_of(child, client_of(self._agent._db))
-        queue = self._child_claims if workflow._limit else None
-        execute = functools.partial(
-            workflow._execute, agent, self._ttl, self._skip_time, self._runner, self._ended, queue
+        run = _LocalRun(
+            workflow, agent, self._ttl, self._skip_time, self._runner, self._worker, parent=self
         )
-        self._children[child] = contextvars.Context().run(in_thread, execute)
+        self._children[child] = contextvars.Context().run(in_thread, run.finish)
 
 
 def _save_new_run(

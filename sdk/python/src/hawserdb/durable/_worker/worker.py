@@ -30,7 +30,6 @@ from .._driver.execution import Execution
 from .._driver.mailbox import SKEW
 from .._journal.claim import log
 from .._journal.journal import CANCELLED, PREFIX, STATUS, TAGS, Journal, values_of, wake_of
-from .._runner.admission import admit
 from ..control import cancel_children
 from ..stopped import Stopped
 from ..workflow import AnyWorkflow
@@ -308,7 +307,7 @@ class Worker:
         awaits_same_code = not with_same_code and grant.failures < YIELD
         if self._declines(grant, journal, workflow) or awaits_same_code:
             return _backoff(grant)
-        if admit(grant, journal, job.workflow._limit_of(journal.about, strict=False)):
+        if job.workflow._admit(grant, journal):
             self._execute(job, grant, journal, workflow)
         return 0
 
