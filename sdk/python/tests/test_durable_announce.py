@@ -10,7 +10,7 @@ import pytest
 from runs import advance
 from streamed import read, remaining, trace
 
-from hawserdb import durable
+from hawserdb import Invalid, TooLarge, durable
 from hawserdb.durable._journal.claim import Claim
 
 
@@ -46,15 +46,30 @@ def test_replays_repeat_no_announcement(db, each_format):
     assert values[0]["id"] != values[3]["id"]
 
 
-@pytest.mark.parametrize("data", ["x" * 70_000, float("nan")], ids=["large", "nan"])
-def test_data_that_cannot_be_streamed_is_omitted(db, data):
-    question, answer, *_ = finish(db, shipping(data, stream_questions=True))
-    assert question == {
-        "type": "question",
-        "id": answer["id"],
-        "question": "Ship?",
-        "incomplete": True,
-    }
+UNSTREAMABLE = pytest.mark.parametrize("data", ["x" * 70_000, float("nan")], ids=["large", "nan"])
+
+
+@UNSTREAMABLE
+def test_a_question_whose_data_cannot_be_streamed_is_not_asked(db, data):
+    with pytest.raises((Invalid, TooLarge), match="cannot stream the data of a question"):
+        advance(db, shipping(data, stream_questions=True), "1")
+    assert "Ship?" not in durable.status("1").questions
+    assert "Ship?" in advance(db, shipping(data), "2").questions
+
+
+@UNSTREAMABLE
+def test_an_open_question_stays_although_its_data_cannot_be_streamed(db, data):
+    advance(db, shipping(data), "1")
+    assert "Ship?" in advance(db, shipping(data, stream_questions=True), "1").questions
+    assert trace(read(db.agent("runs/1"), "chunk"))[0]["incomplete"]
+
+
+def test_a_long_question_keeps_its_data_and_is_whole_in_the_status(db):
+    text = "x" * 70_000
+    ask = durable.workflow(name="ask", stream_questions=True)(lambda run: run.ask(text, data=17))
+    assert text in advance(db, ask, "1").questions
+    [question] = trace(read(db.agent("runs/1"), "chunk"))
+    assert (question["data"], question["incomplete"]) == (17, True)
 
 
 def test_a_withdrawn_question_is_reset(db):

@@ -91,3 +91,27 @@ def test_an_old_run_can_be_started_again(old: Any) -> None:
         2,
         3,
     ]
+
+
+@pytest.mark.parametrize("name", ["book", "hotel:book"], ids=["format 1", "format 2"])
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_an_old_run_has_cleanup_steps(old: Any, name: str, is_cancelled: bool) -> None:
+    calls: list[str] = []
+
+    def book(run: Any) -> Any:
+        run.step("reserve", calls.append, "reserve")
+        run.on_cancel("release", calls.append, "release")
+        return run.ask("Book it?")
+
+    book.__module__, book.__qualname__ = "hotel", "book"
+    workflow = durable.workflow(book)
+    state = {"workflow": name, "input": [], "questions": {}, "steps": {}}
+    old.agent("runs/a").save(state, labels={"run": "open", "workflow": name})
+    with working(old, workflow):
+        until(lambda: durable.status("a", hawser=old).questions)
+        if is_cancelled:
+            durable.cancel("a", hawser=old)
+        else:
+            durable.answer("a", "yes", hawser=old)
+        until(lambda: "hawser.finished" in old.agent("runs/a").show().version.labels)
+    assert calls == (["reserve", "release"] if is_cancelled else ["reserve"])

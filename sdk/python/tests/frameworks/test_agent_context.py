@@ -591,7 +591,7 @@ def test_dynamic_instructions_and_system_messages_do_not_ask(hawser, framework):
 
 
 @every_framework
-def test_a_run_of_release_0_2_0_continues_and_keeps_its_format(hawser, framework, caplog):
+def test_a_run_of_release_0_2_0_continues_and_keeps_its_format(hawser, framework):
     """The file has a run that waits for its first approval.
 
     It also has the arguments of all steps as 0.2.0 records them.
@@ -622,9 +622,9 @@ def test_a_run_of_release_0_2_0_continues_and_keeps_its_format(hawser, framework
         result=lambda c: c["total"],
         given=lambda: ("Be brief.", "Go!"),
     )
-    assert finish(hawser, workflow, ALLOW, ALLOW, GOOD, run=run) == 60
+    unrecorded = "tool 'charge' changed", "continue"
+    assert finish(hawser, workflow, ALLOW, ALLOW, unrecorded, GOOD, run=run) == 60
     assert calls == ["fee", 60]
-    assert "tool 'charge' changed" in caplog.text
     assert {key: record["args"] for key, record in agent.load()["steps"].items()} == recorded[
         "args"
     ]

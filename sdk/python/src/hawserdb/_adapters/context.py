@@ -23,7 +23,6 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import dataclasses
-import logging
 import secrets
 import threading
 import time
@@ -54,7 +53,6 @@ DEFAULT_POLICY = Policy()
 
 Change = dict[str, Any]
 
-log = logging.getLogger("hawserdb")
 
 
 def ignores_instructions(run: Run) -> bool:
@@ -488,7 +486,7 @@ class TrackedStep:
                 "Create such values before the agent runs, or keep them out of the context, "
                 "and start a new run"
             )
-        if "repeated" not in change or self._execution.journal.format < FORMAT:
+        if "repeated" not in change:
             return True
         label, location = change["repeated"]
         question = (
@@ -501,8 +499,9 @@ class TrackedStep:
     def _fail(self, message: str) -> None:
         """Fail the run.
 
-        A run of format 1 or 2 continues.
+        A run of format 1 or 2 has already worked with such a context, so a person may continue it.
         """
         if self._execution.journal.format >= FORMAT:
             self._execution.fail(Invalid(message))
-        log.warning("run %r: %s", self._execution.id, message)
+        question = f"{message}. Or continue without that change?"
+        self._execution.ask(kinds.CONTEXT, question, ["continue"])

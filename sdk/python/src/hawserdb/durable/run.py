@@ -34,7 +34,6 @@ from ._driver.children import ChildCall, ChildStart, ChildWait
 from ._driver.execution import Execution, previous
 from ._driver.policy import PAUSE, Policy
 from ._driver.steps import Step, StepCall, flatten
-from ._journal.claim import log
 from ._journal.journal import result_of
 from .stopped import Stopped, Unwound
 
@@ -235,7 +234,9 @@ class Run:
             The answer.
 
         Raises:
-            Invalid: A choice or the default cannot be recorded, or ``timeout`` is out of range.
+            Invalid: A choice or the default cannot be recorded, or ``timeout`` is out of range. Or
+                the workflow streams its questions, and ``data`` is not JSON.
+            TooLarge: The workflow streams its questions, and ``data`` does not fit into a chunk.
         """
         return self._ask(self._number(question), choices, timeout, default, data)
 
@@ -271,6 +272,8 @@ class Run:
         is_side = execution.is_side(branch_of_caller())
         with execution.journal.changing:
             question = text_in_step(execution.journal, question, scope.outer)
+            if not agent:  # the text of an approval contains its data
+                announce.check_data(execution, question, data)
             branch = execution.branch_of(is_side=is_side)
             handles_error = bool(execution.errors.handled())
             site = execution.labels_of_caller().call_site(branch.name)
@@ -422,13 +425,7 @@ class Run:
                 f"on_cancel was called inside step {outer!r} of run {self.id!r}; "
                 "call it in the workflow itself"
             )
-        if journal.format >= 3:
-            journal.about.setdefault("cleanup", True)
-        elif not self._cleanup:
-            log.warning(
-                "on_cancel has no effect in run %r, whose stored format has no cleanup steps",
-                self.id,
-            )
+        journal.about.setdefault("cleanup", True)
         token = object()
         self._cleanup[token] = step
 

@@ -10,12 +10,12 @@ last announcement that the server has confirmed.
 
 from __future__ import annotations
 
+import contextlib
 from typing import Any
 
 from ..._base.errors import Invalid, TooLarge
 from ..._engine.journal import is_answered, name_of_question
 from ..._store.stream_writer import Output, encode_chunk
-from .._journal.claim import log
 from .._journal.journal import ANNOUNCED
 from .execution import Execution
 from .stream import stream_of
@@ -24,6 +24,23 @@ UNCONFIRMED, QUESTION, ANSWER = "unconfirmed", "question", "answer"
 # If the full announcement of a question cannot be streamed, a short version is sent instead, with
 # the question's text cut to this number of characters.
 MAX_TEXT = 4000
+
+
+def check_data(execution: Execution, question: str, data: Any) -> None:
+    """Raise an error if the stream could not carry the data of a new question.
+
+    The run stores no data, so a reader could not get it elsewhere.
+    """
+    journal = execution.journal
+    if data is None or not journal.streams_questions or question in journal.questions:
+        return
+    try:
+        _encode_short(QUESTION, question, data=data)
+    except (Invalid, TooLarge) as error:
+        raise type(error)(
+            f"run {execution.id!r} cannot stream the data of a question, so it has not asked; "
+            f"pass a smaller JSON value, such as a reference ({error.detail})"
+        ) from None
 
 
 def reached(execution: Execution, question: str, data: Any, choices: list[Any]) -> None:
@@ -36,7 +53,7 @@ def reached(execution: Execution, question: str, data: Any, choices: list[Any]) 
     with journal.changing:
         if _progress(execution, question_id) == UNCONFIRMED:
             execution.output.unannounced[question_id] = _encode(
-                execution, QUESTION, question, choices=choices, data=data
+                QUESTION, question, choices=choices, data=data
             )
         if is_answered(journal, question):
             _announce(execution, question)
@@ -102,17 +119,23 @@ def _announce(execution: Execution, question: str) -> None:
         queue(QUESTION, chunk)
     if is_answered(journal, question) and _progress(execution, question_id) == QUESTION:
         answer = journal.questions[question]["answer"]
-        queue(ANSWER, _encode(execution, ANSWER, question, answer=answer))
+        queue(ANSWER, _encode(ANSWER, question, answer=answer))
 
 
-def _encode(execution: Execution, kind: str, question: str, **fields: Any) -> bytes:
-    """Encode a stream event for a question or answer. Omit ``fields`` if they cannot be encoded.
+def _encode(kind: str, question: str, **fields: Any) -> bytes:
+    """Encode a stream event for a question or answer, or else a shorter one that says so.
 
-    A model or a person supplies those fields, so a bad value must not fail the run.
+    A model or a person supplies the values, so they must not fail the run. Its status has the whole
+    question with its choices.
     """
-    head = {"type": kind, "id": _id_of(question), "question": question}
-    try:
-        return encode_chunk(head | fields)
-    except (Invalid, TooLarge) as error:
-        log.warning("run %r streams an incomplete %s: %s", execution.id, kind, error)
-        return encode_chunk({**head, "question": question[:MAX_TEXT], "incomplete": True})
+    with contextlib.suppress(Invalid, TooLarge):
+        return encode_chunk({"type": kind, "id": _id_of(question), "question": question, **fields})
+    if fields.get("data") is not None:
+        with contextlib.suppress(Invalid, TooLarge):
+            return _encode_short(kind, question, data=fields["data"])
+    return _encode_short(kind, question)
+
+
+def _encode_short(kind: str, question: str, **fields: Any) -> bytes:
+    head = {"type": kind, "id": _id_of(question), "question": question[:MAX_TEXT]}
+    return encode_chunk({**head, **fields, "incomplete": True})

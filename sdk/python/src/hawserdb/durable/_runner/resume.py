@@ -79,7 +79,7 @@ def resume(
         # Stop waiting for messages, because an unread one would keep waking the cancelled run.
         journal.about.pop("waits", None)
         _await_former_owner(journal)
-    elif journal.format >= 3 and _mentions_cleanup(function):
+    elif _mentions_cleanup(function):
         journal.about["cleanup"] = True
     failures = 0
     while True:
