@@ -141,8 +141,13 @@ class Oracle:
 
     def predict(self, turn: Turn) -> None:
         """Perform a run in plain LangGraph."""
-        if self.known.repair:
+        if self.known.repair:  # the message fails, and reports that the last step is dropped
             self.plain.load(self.known.repair)
+            self.known = dataclasses.replace(self.known, repair=None)
+            turn.expected, turn.is_rejected = Run(), False
+            turn.expected.outcome = {"error": "ValidationError", "trace": ""}
+            turn.expected.view = self.view()
+            return
         answered = (
             set(questions_of(self.plain.state())) if turn.request["kind"] == "continue" else set()
         )
@@ -177,7 +182,7 @@ class Oracle:
     def _reject_result(self, turn: Turn, before: Snapshot) -> None:
         """Perform the run again without the step that has returned an invalid result.
 
-        If that step was the last one, the run succeeds, and the next message drops the step.
+        If that step was the last one, the run succeeds, and the next message fails and drops the step.
         """
         succeeded = (turn.expected, self.plain.save()) if self._has_succeeded(turn) else None
         self.plain.load(before)

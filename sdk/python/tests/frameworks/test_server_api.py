@@ -496,15 +496,13 @@ def test_the_requests_of_an_older_sync_client(server, sdk, thread):
     assert texts(server.http.request("GET", path, content="null").json()) == turns("a")
 
 
-def test_a_full_stream_fails_no_run(server, sdk, thread):
-    *_, gap, last = sdk.runs.stream(
-        thread, "flood", input=say("a"), stream_mode=["custom", "values"]
-    )
-    assert re.search(
-        "streams no further events|continues without streaming", server.log.read_text()
-    )
-    assert (gap.event, texts(last.data)) == ("gap", turns("a"))
-    assert texts(sdk.runs.wait(thread, "chat", input=say("b"))) == turns("a", "b")
+def test_a_full_stream_loses_only_its_oldest_events(server, sdk, thread):
+    run = sdk.runs.create(thread, "flood", input=say("a"), stream_mode=["custom", "values"])
+    assert texts(sdk.runs.join(thread, run["run_id"])) == turns("a")
+    assert "gap" in [part.event for part in sdk.runs.join_stream(thread, run["run_id"])]
+    parts = list(sdk.runs.stream(thread, "chat", input=say("b")))
+    assert "gap" not in [part.event for part in parts]
+    assert texts(parts[-1].data) == turns("a", "b")
 
 
 def test_a_sync_node_that_outlives_its_run_saves_nothing(server, sdk, thread):

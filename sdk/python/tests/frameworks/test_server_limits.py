@@ -129,7 +129,7 @@ def token_for(db, role):
 
 def test_the_role_write_suffices(node, deployment):
     db = deployment.hawser
-    for prefix in POLICIES.keys() - {"server/due"}:
+    for prefix in POLICIES.keys() - {"server/due", "server/runs"}:
         db.set_retention(prefix, **POLICIES[prefix])
     deployment.env["HAWSER_TOKEN"] = token_for(db, "write")
     admin = Hawser(node.url, namespace=db.namespace, token=token_for(db, "admin"))
@@ -137,6 +137,10 @@ def test_the_role_write_suffices(node, deployment):
     node.cli("access", "grant", "admin", "admin")
     node.cli("access", "grant", "write", "write", "--namespace", db.namespace)
     admin._transport.call("PUT", "access/enforced", body=b'{"enforced": true}')
+    refused = deployment.spawn()
+    assert refused.wait(120) != 0
+    assert "hawser retention set server/runs --keep-last 1" in refused.log.read_text()
+    admin.set_retention("server/runs", keep_last=1)
     server = deployment.start("--ttl", "600")
     assert "cannot set retention for server/due without" in server.log.read_text()
 

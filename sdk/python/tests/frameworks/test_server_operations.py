@@ -96,9 +96,9 @@ def test_a_malformed_message_leaves_its_thread_readable(server, thread):
 
 def test_a_failing_factory_fails_no_search(server, thread):
     assert list(server.sdk.runs.stream(thread, "factory", input=say("a")))[-1].event == "error"
-    assert [
-        (each["status"], each["values"]) for each in server.sdk.threads.search(ids=[thread])
-    ] == [("error", None)]
+    [found] = server.sdk.threads.search(ids=[thread])
+    assert (found["status"], found["values"]) == ("error", None)
+    assert "the graph cannot read the thread" in found["error"]["message"]
 
 
 def test_an_answer_counts_although_its_node_has_failed(server, thread):

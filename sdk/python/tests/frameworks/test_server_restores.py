@@ -324,7 +324,8 @@ def test_nothing_expires_during_the_pause_after_a_restore(node, sdk, db):
     assert sdk.store.get_item(["paused"], "a") is None
 
 
-def test_a_rollback_does_not_return_to_an_older_state_across_a_gap(server, sdk, db, thread):
+@pytest.mark.parametrize("by", ["cancel", "next run"])
+def test_a_rollback_does_not_return_to_an_older_state_across_a_gap(server, sdk, db, thread, by):
     name, hold = f"langgraph/{thread}", server.deployment.hold()
     sdk.runs.wait(thread, "chat", input=say("a"))
     kept = version_of(db, name)
@@ -335,6 +336,10 @@ def test_a_rollback_does_not_return_to_an_older_state_across_a_gap(server, sdk, 
     db.agent(name).pin(kept)
     db.set_retention(name, keep_last=1)
     until(lambda: all(e.state != "live" for e in db.agent(name).versions() if e.number in removed))
-    sdk.runs.cancel(thread, run, action="rollback", wait=True)
-    assert sdk.runs.get(thread, run)["status"] == "interrupted"
+    if by == "cancel":
+        sdk.runs.cancel(thread, run, action="rollback", wait=True)
+    else:
+        with pytest.raises(Exception, match="RollbackFailed"):
+            sdk.runs.wait(thread, "chat", input=say("c"), multitask_strategy="rollback")
+    assert sdk.runs.get(thread, run)["status"] == "error"
     assert texts(sdk.threads.get_state(thread)["values"]) == [*turns("a", "b"), hold.text]

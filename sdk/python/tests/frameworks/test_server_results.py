@@ -280,7 +280,9 @@ def test_a_last_result_is_dropped_only_if_it_would_fail_the_next_message(
     assert chat.run(say("bad end"))["budget"] == "plenty"  # LangGraph does not validate it
     assert texts(chat.run({**say("bad end"), "budget": 1})) == ["bad end", *TURN] * 2
     checkpoint = chat.state()["checkpoint"] if names_checkpoint else None
-    assert texts(chat.run(say("a"), checkpoint=checkpoint)) == [
+    failure = chat.run(say("a"), checkpoint=checkpoint)["__error__"]
+    assert "the last node of the previous run" in failure["message"]
+    assert texts(chat.run(say("a"))) == [
         "bad end",
         *TURN,
         "bad end",
@@ -301,6 +303,7 @@ def test_a_thread_that_already_has_a_rejected_value_recovers(server, text, kept)
         thread_id=config["configurable"]["thread_id"], graph_id="trip"
     )["thread_id"]
     assert text in chat.read_everything()
+    assert error_of(chat.run(say("b"))) == "ValidationError"
     assert texts(chat.run(say("b"))) == ["a", *TURN, *kept, "b", *TURN]
 
 

@@ -155,6 +155,7 @@ def test_a_run_that_saves_at_its_exit_loses_only_a_rejected_step(server, graph):
 def test_a_rejected_last_result_does_not_take_its_run_with_it(server, graph):
     chat = Chat(server, graph)
     chat.run(say("bad end"), durability="exit")
+    assert error_of(chat.run(say("a"), durability="exit")) == "ValidationError"
     assert texts(chat.run(say("a"), durability="exit")) == ["bad end", "planned", "a", *TURN]
 
 

@@ -202,6 +202,12 @@ def test_a_project_from_aegra_starts_with_handlers(load, caplog, handlers):  # n
     assert "pass --config aegra.json" in caplog.text
 
 
+def test_a_project_from_aegra_must_name_its_auth_file(load):  # noqa: F811
+    with pytest.raises(CannotStart, match=r"would authenticate no user; add .*\./auth\.py:auth"):
+        load({"auth.py": SIGN_IN, "aegra.json": "{}"})
+    assert not load({"auth.py": "def sign_in_to_mail(): pass", "aegra.json": "{}"}).auth
+
+
 def test_another_project_starts_without_handlers(load):  # noqa: F811
     assert load({"my_auth.py": SIGN_IN}, auth=AUTH).auth
 

@@ -79,11 +79,6 @@ def _log_differences_from_aegra(project: Project) -> None:
             AEGRA_FILE,
         )
     if not project.auth:
-        if (project.folder / "auth.py").exists():
-            log.warning(
-                "older releases of Aegra load auth.py and isolate its users, "
-                "but Hawser needs that file in auth.path"
-            )
         return
     log.warning(
         "Aegra isolates users by itself, "

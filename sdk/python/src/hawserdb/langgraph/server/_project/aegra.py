@@ -8,6 +8,7 @@ Aegra isolates users by itself. This server isolates them only through ``@auth.o
 
 from __future__ import annotations
 
+import ast
 import sys
 
 from langgraph_sdk import Auth
@@ -39,6 +40,21 @@ def is_from_aegra(config: Config) -> bool:
     """Report whether a project, whose modules are loaded, has run on Aegra."""
     has_file = config.is_for_aegra or (config.folder / AEGRA_FILE).exists()
     return has_file or "aegra_api" in sys.modules
+
+
+def check_no_implicit_auth(config: Config) -> None:
+    """Raise Invalid if a project without ``auth`` has the file that older Aegra loads by itself."""
+    try:
+        module = ast.parse((config.folder / "auth.py").read_bytes())
+    except OSError, SyntaxError, ValueError:  # Aegra cannot load such a file either
+        return
+    names = (node for node in ast.walk(module) if isinstance(node, ast.Attribute))
+    if any(ast.unparse(name) == "auth.authenticate" for name in names):
+        raise Invalid(
+            "older releases of Aegra load auth.py by themselves, but this server would "
+            'authenticate no user; add "auth": {"path": "./auth.py:auth"} to '
+            f"{config.file.name}, or rename auth.py if the project does not use it"
+        )
 
 
 def check_isolation(auth: Auth) -> None:

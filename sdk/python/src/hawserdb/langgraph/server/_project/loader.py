@@ -25,7 +25,7 @@ from ..._common.requirements import describe_conflicts
 from ...saver import HawserSaver
 from ...store import HawserStore
 from .._access.auth import check_auth
-from .aegra import check_isolation, is_from_aegra
+from .aegra import check_isolation, check_no_implicit_auth, is_from_aegra
 from .config import CannotStart, Findings, read_config
 from .defaults import DefaultAssistants
 from .embedder import AsyncEmbedder, is_async
@@ -104,9 +104,12 @@ class Project:
         for name, path in self.paths.items():
             with self._checking(f"graphs.{name}"):
                 self.graphs[name] = self._load_graph(name, path)
-        if self.auth and is_from_aegra(self.config):
+        if is_from_aegra(self.config):
             with self._checking("auth.path"):
-                check_isolation(self.auth)
+                if self.auth:
+                    check_isolation(self.auth)
+                elif self.config.auth is None:
+                    check_no_implicit_auth(self.config)
         with self._checking(ENCRYPTION_KEY):  # last, because a module can load further variables
             if os.environ.get(ENCRYPTION_KEY):
                 raise Invalid(

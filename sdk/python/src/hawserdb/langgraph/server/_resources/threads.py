@@ -63,6 +63,7 @@ SHOWN = (
 )
 ON_REQUEST = ("config", "state_updated_at")
 MAX_IDS = 1000
+UNREADABLE = "the values and interrupts are missing, because the graph cannot read the thread"
 
 
 async def _shows_state(call: ApiCall, thread: StoredThread, *, is_readable: bool = False) -> bool:
@@ -115,6 +116,8 @@ async def _view_with(
     if "config" in _needed_fields(call) and not await call.caller.may_read(thread):
         shown["config"] = {}
     view = pick(shown, _selection(call))
+    if isinstance(state, Exception):
+        view["error"] = {"error": type(state).__name__, "message": f"{UNREADABLE}: {state}"}
     if paths := paths_in(call.options):
         view["extracted"] = extract(shown, paths)
     return view

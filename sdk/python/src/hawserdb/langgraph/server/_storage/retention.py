@@ -13,12 +13,13 @@ import asyncio
 import datetime
 
 from ....aio import AsyncHawser
-from ....errors import HawserError
+from ....errors import HawserError, Invalid
 from .._common.log import log
 from .._common.wire import Json
 from .records import ASSISTANT_IDS, DUE, PREFIX
 
 KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
+RUNS = f"{PREFIX}/runs"
 POLICIES: dict[str, Json] = {
     f"{PREFIX}/large": {"keep_within": KEEP_LARGE, "expire_after": KEEP_LARGE},
     **{f"{PREFIX}/{kind}": {"keep_last": 1} for kind in ("runs", "work", "crons", DUE)},
@@ -27,7 +28,11 @@ POLICIES: dict[str, Json] = {
 
 
 async def set_missing_policies(hawser: AsyncHawser) -> None:
-    """Set the policy of each prefix that has none. Warn if the server's role forbids that."""
+    """Set the policy of each prefix that has none.
+
+    If the server's role forbids that, raise Invalid for the policy that removes secrets, and warn
+    about the others, which only free space.
+    """
     denied = []
     for prefix, rules in POLICIES.items():
         try:
@@ -36,6 +41,12 @@ async def set_missing_policies(hawser: AsyncHawser) -> None:
             if error.code != "permission_denied":
                 raise
             denied.append(prefix)
+    if RUNS in denied:
+        raise Invalid(
+            f"the secrets of ended runs would stay stored, because {RUNS} has no retention policy; "
+            f"grant the server the role operate, or run: hawser retention set {RUNS} --keep-last 1 "
+            f"--namespace {hawser.namespace}"
+        )
     if denied:
         log.warning(
             "cannot set retention for %s without the role operate; "

@@ -53,6 +53,11 @@ UNUSED = (
     "if a node asks only while it lacks something, such as a sign-in, "
     "continue its waiting threads with a run without input, instead of an answer"
 )
+DISCARDED = (
+    "the last node of the previous run has returned a value that the state class rejects, "
+    "so the thread has returned to the checkpoint before that node; "
+    "correct the node, and send the input again without a checkpoint: "
+)
 
 
 class UnfinishedRun(Exception):
@@ -137,16 +142,8 @@ class GraphExecution:
             raise GraphChanged([f"the graph {self.run['graph_id']!r}"])
         noted_failure = self.entry.get("failure")
         result = Result(noted_failure) if noted_failure else await self._call()
-        if not result or not has_failed(result.outcome):
-            return result
-        if not await self._repair(result, may_repeat=True):
-            return result
-        # Call the graph again from the newest checkpoint. The request may name the rejected one.
-        self.continues = False
-        self.run = {**self.run, "request": {**self.run["request"], "checkpoint": {}}}
-        result = await self._call()
         if result and has_failed(result.outcome):
-            await self._repair(result, may_repeat=False)
+            await self._repair(result)
         return result
 
     async def _call(self) -> Result | None:
@@ -259,14 +256,15 @@ class GraphExecution:
                     result.outcome["has_untracked"] = True
         return result
 
-    async def _repair(self, result: Result, *, may_repeat: bool) -> bool:
+    async def _repair(self, result: Result) -> None:
         """Remove the values that the state class has rejected.
 
-        Report whether those values were older than the run, so that a second call can succeed.
+        If an earlier run has saved them, the error of this run reports their removal.
         """
         try:
             async with reading(self.backend, self.thread, self.caller) as reader:
-                inspection = Inspection(reader, self.run, result.outcome["error"]["error"])
+                rejection = result.outcome["error"]
+                inspection = Inspection(reader, self.run, rejection["error"])
                 repair = await inspection.find_repair()
                 if repair.valid:
                     # The copied checkpoint lacks the run's request. Without this note, a later
@@ -274,26 +272,22 @@ class GraphExecution:
                     await self.note({"failure": result.outcome})
                     await continue_from(reader, repair.valid)
                 if not repair.is_input_rejected or not await self.roll_back():
-                    return False
+                    return
                 result.keeps_questions = True
-                if not may_repeat or self.run["request"]["command"]:
-                    return False
+                if self.run["request"]["command"]:
+                    return
                 earlier = await inspection.find_earlier_repair()
-                if not earlier.valid:
-                    return False
-                log.warning(
-                    "thread %s continues without its last step, which its state class rejects",
-                    self.run["thread_id"],
-                )
-                await continue_from(reader, earlier.valid)
-                return True
+                if earlier.valid:
+                    message = DISCARDED + rejection["message"].removeprefix(DISCARDED)
+                    result.outcome = failure(rejection["error"], message)
+                    await self.note({"failure": result.outcome})
+                    await continue_from(reader, earlier.valid)
         except Exception as error:  # a graph factory that keeps failing must not keep the run open
             log.warning(
                 "cannot check the state of thread %s: %s",
                 self.run["thread_id"],
                 failure_of(error)["error"]["error"],
             )
-            return False
 
 
 def _is_task_cancelled() -> bool:

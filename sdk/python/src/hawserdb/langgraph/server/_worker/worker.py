@@ -406,6 +406,7 @@ class RunAttempt:
             result = Result({"status": "interrupted"})
             if not await self._roll_back(entry["version"]):
                 entry["cancel"] = "interrupt"
+                result = await self._report_failed_rollback(entry)
 
         thread = self._thread
         outcome: RunOutcome = {**result.outcome, "attempt": entry["attempt"]}
@@ -419,6 +420,20 @@ class RunAttempt:
         )
         return outcome
 
+    async def _report_failed_rollback(self, entry: RunEntry) -> Result:
+        """Return the end of a run that cannot be undone, and fail the runs that would replace it."""
+        message = (
+            f"run {entry['run_id']} cannot be rolled back, because retention or a restore has "
+            "removed the versions of its start; the run is stopped, and the thread keeps its steps; "
+            'to continue from them, use multitask_strategy="interrupt"'
+        )
+        for other in self._thread["open"]:
+            if other is not entry:
+                _, run = await self._records.find_run(self._thread_id, other["run_id"])
+                if run and run["multitask_strategy"] == "rollback":
+                    other["failure"] = failure("RollbackFailed", message)
+        return Result(failure("RollbackFailed", message))
+
     async def _roll_back(self, number: int) -> bool:
         """Restore the checkpoints from before the run, and report whether that was possible.
 
@@ -431,8 +446,4 @@ class RunAttempt:
                 if await asyncio.to_thread(roll_back, self._own.sync, version.created_at):
                     return True
                 break
-        log.warning(
-            "cannot roll back run %s, because its thread has lost the versions of its start",
-            self._run["run_id"],
-        )
         return False
