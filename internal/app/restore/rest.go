@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/hint"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/snapshot"
@@ -46,8 +47,9 @@ func (p *Plan) isErased(ctx context.Context, s *Step) bool {
 	return hawser.ReasonOf(err) == hawser.ReasonPurged
 }
 
-// warnAboutReused names the server's threads that the restore replaces with another thread of the same id.
-func (p *Plan) warnAboutReused(ctx context.Context) {
+// checkNotReused rejects a restore that replaces one of the server's threads with another thread of the same id,
+// unless the restore is forced. The two threads may belong to different users.
+func (p *Plan) checkNotReused(ctx context.Context) error {
 	var reused []string
 	for _, s := range p.Steps {
 		t, _ := layout.Of(s.To.ID.Name)
@@ -68,10 +70,17 @@ func (p *Plan) warnAboutReused(ctx context.Context) {
 			reused = append(reused, t.Root())
 		}
 	}
-	if slices.Sort(reused); len(reused) > 0 {
-		p.notef("warning: the restore replaces other threads that have the same ids, and the histories will show both conversations: %s",
-			thread.List(slices.Compact(reused)))
+	if len(reused) == 0 {
+		return nil
 	}
+	slices.Sort(reused)
+	danger := "the restore replaces other threads that have the same ids, and the histories will show both conversations: " + thread.List(slices.Compact(reused))
+	if !p.req.Force {
+		return hint.Addf(hawser.Errorf(hawser.CodeConflict, "restore", reused[0], "%s", danger),
+			"restore the checkpoints with --as langgraph/NEW_ID, or add --force if the threads belong to the same user")
+	}
+	p.notef("warning: %s", danger)
+	return nil
 }
 
 // warnAboutRest names the agents of the conversations that the restore does not cover.

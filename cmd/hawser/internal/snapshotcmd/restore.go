@@ -36,7 +36,8 @@ new head, unless the agent has that state. Each agent first gets the archived ef
 that its journal lacks. If a process owns one of the agents, nothing is restored. A
 concurrent save causes a conflict (exit code 4). To resume, repeat the command.
 For an agent whose saves need a claim, --force ends the claim, also undoes concurrent
-saves, and reports them afterwards.
+saves, and reports them afterwards. A restore over another thread of the LangGraph server
+with the same id needs --force too.
 
 --agent includes the missing children of a durable run, and the other agents of a
 conversation (with --version or --as, only its subgraphs). It names those that it omits.
