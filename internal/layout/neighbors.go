@@ -19,6 +19,9 @@ const (
 // A2ATaskLabel is a label that every version of an A2A task has, below any prefix.
 const A2ATaskLabel = "a2a.state"
 
+// KindLabel is the label by which an adapter declares the root of a conversation below any prefix.
+const KindLabel = "conversation.kind"
+
 // JSONType is the content type of an A2A task, and of the state of an ADK user.
 const JSONType = "application/json"
 
@@ -121,6 +124,13 @@ func SharedBy(name string) (shared []Shared) {
 		shared = append(shared, Shared{Name: store + "/observations", IsPrefix: true, Stem: stem})
 	}
 	return shared
+}
+
+// MastraRecheckOf returns the agent that asks Mastra's adapter to index the thread with this name again. Its name
+// is as long as the thread's.
+func MastraRecheckOf(name string) (mark string, ok bool) {
+	store, ok := mastraPrefix(name)
+	return store + "/recheck/" + path.Base(name), ok
 }
 
 // mastraPrefix returns the prefix of the Mastra store in which name would be a thread.

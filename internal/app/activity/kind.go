@@ -39,10 +39,7 @@ const (
 // IsRun reports whether the kind is a kind of run.
 func (k Kind) IsRun() bool { return k == Durable || k == WorkflowSDK || k == MastraRun || k == A2A }
 
-// kindLabel is the label by which an adapter declares the root of a conversation below any prefix. Its
-// value is one of declaredKinds.
-const kindLabel = "conversation.kind"
-
+// declaredKinds lists the values of [layout.KindLabel].
 var declaredKinds = []Kind{OpenAI, Mastra, Eino}
 
 // sessions describes the adapters that store each conversation or run in one agent. An agent belongs to
@@ -71,7 +68,7 @@ func identify(a hawser.Agent) (kind Kind, root string) {
 	if v == nil {
 		return "", ""
 	}
-	if declared := Kind(v.Labels[kindLabel]); slices.Contains(declaredKinds, declared) {
+	if declared := Kind(v.Labels[layout.KindLabel]); slices.Contains(declaredKinds, declared) {
 		return declared, name
 	}
 	if v.ContentType == layout.CheckpointType {

@@ -29,7 +29,7 @@ func Rollback(ctx context.Context, c *client.Client, name string, number uint64,
 			return fmt.Errorf("%s was rolled back, but has kept its tags; repeat the rollback: %w", name, err)
 		}
 	}
-	if t, ok := layout.Of(name); ok && t.IsNamedBy(name) {
+	if t, ok := layout.Of(name); !ok || t.IsNamedBy(name) {
 		Wake(ctx, c, name)
 	}
 	return nil

@@ -16,11 +16,12 @@ import (
 // restoredMessage makes the server's worker compare a thread's record with its runs and checkpoints.
 const restoredMessage = `{"restored": true}`
 
-// Wake notifies the server that an operator has changed agents of its threads. It ignores other names.
-// It reports no error, because the change has succeeded, and a thread's next run also wakes its worker.
+// Wake notifies the server or Mastra's adapter that an operator has changed agents of its threads. It ignores other
+// names. It reports no error, because the change has succeeded, and a thread's next run has the same effect.
 func Wake(ctx context.Context, c *client.Client, names ...string) {
 	isWoken := map[layout.Thread]bool{}
 	for _, name := range names {
+		markForMastra(ctx, c, name)
 		t, ok := layout.Of(name)
 		if !ok || t.Kind != layout.Server || isWoken[t] {
 			continue
@@ -29,6 +30,17 @@ func Wake(ctx context.Context, c *client.Client, names ...string) {
 		if work, _ := show(ctx, c.Agent(t.Work())); work.Version != nil {
 			_, _ = c.Send(ctx, t.Work(), []byte(restoredMessage))
 		}
+	}
+}
+
+// markForMastra asks the adapter to index a thread again, because the index may lack the returned messages.
+func markForMastra(ctx context.Context, c *client.Client, name string) {
+	mark, ok := layout.MastraRecheckOf(name)
+	if !ok {
+		return
+	}
+	if info, _ := show(ctx, c.Agent(name)); info.Version != nil && info.Version.Labels[layout.KindLabel] == "mastra" {
+		_, _ = c.Agent(mark).Save(ctx, []byte("{}"), client.ContentType(layout.JSONType), client.Overwrite())
 	}
 }
 

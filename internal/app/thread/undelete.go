@@ -76,6 +76,7 @@ func undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool
 	if u.IsServed {
 		Wake(ctx, c, name)
 	}
+	markForMastra(ctx, c, name)
 	if err := u.checkRest(ctx, c); err != nil {
 		return u, fmt.Errorf("%s is undeleted, but the check of its conversation has failed; repeat the operation: %w", name, err)
 	}

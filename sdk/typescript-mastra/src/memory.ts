@@ -5,6 +5,7 @@ import { InMemoryDB, InMemoryMemory, type MemoryStorage, type StorageMessageType
 import type { Hawser } from "hawserdb";
 import { Documents, Index, unlessReadOnly } from "./documents.js";
 import { Observations } from "./observations.js";
+import { RecheckMarks } from "./recheck.js";
 import { ResourceTags } from "./resource-tags.js";
 import type { Row } from "./row.js";
 
@@ -20,6 +21,11 @@ function keysOf({ threads, messages }: InMemoryDB) {
   return { messages: new Set(messages.keys()), resources: new Set(resources) };
 }
 
+/** Returns the id of the only thread in a database, whose own row may be missing. */
+function threadIdOf({ threads, messages }: InMemoryDB): string | undefined {
+  return threads.keys().next().value ?? messages.values().next().value?.thread_id;
+}
+
 /** Threads, messages and working memory. A thread is an agent, together with its messages. */
 export class HawserMemory extends Observations {
   override readonly supportsPartialThreadUpdate = true;
@@ -30,6 +36,7 @@ export class HawserMemory extends Observations {
   readonly #byMessage: Index;
   readonly #byResource: Index;
   readonly #tags: ResourceTags;
+  readonly #marks: RecheckMarks;
 
   constructor(hawser: Hawser, prefix: string) {
     super(hawser, prefix);
@@ -38,6 +45,7 @@ export class HawserMemory extends Observations {
     this.#byMessage = new Index(hawser, `${prefix}/index/messages`);
     this.#byResource = new Index(hawser, `${prefix}/index/resources`);
     this.#tags = new ResourceTags(hawser, `${prefix}/threads`);
+    this.#marks = new RecheckMarks(hawser, prefix);
   }
 
   /** Changes a thread atomically, and updates the indexes. */
@@ -72,7 +80,7 @@ export class HawserMemory extends Observations {
     const indexed = new Set(ids.map((id) => this.#threads.nameOf(id)));
     for (const agent of tagged.filter(({ name }) => !indexed.has(name))) {
       const db = await this.#threads.loadListed([agent], () => true);
-      const [id] = [...db.threads.keys(), ...Array.from(db.messages.values(), (row) => row.thread_id)];
+      const id = threadIdOf(db);
       const { messages, resources } = keysOf(db);
       if (!id || !resources.has(resource)) continue;
       ids.push(id);
@@ -81,12 +89,27 @@ export class HawserMemory extends Observations {
     return ids;
   }
 
+  /** Returns the ids of the threads that may contain these messages, and indexes those that an operator has restored. */
+  async #threadsWith(messages: string[]): Promise<string[]> {
+    if (messages.length === 0) return [];
+    const restored: string[] = [];
+    // The marks come first: if another process has removed a mark, the index has its messages.
+    await this.#marks.drain(async (name) => {
+      const db = await this.#threads.loadListed([{ name, labels: {} }], () => true);
+      const id = threadIdOf(db);
+      if (!id) return;
+      if (messages.some((message) => db.messages.has(message))) restored.push(id);
+      await this.#byMessage.add(db.messages.keys(), id);
+    });
+    return [...new Set([...restored, ...(await this.#byMessage.find(messages))])];
+  }
+
   /**
    * Loads the given threads into one in-memory database, together with the threads that contain the
    * given messages.
    */
   async #load(threads: string[], messages: string[] = []): Promise<InMemoryDB> {
-    const ids = [...new Set([...threads, ...(await this.#byMessage.find(messages))])].filter(Boolean);
+    const ids = [...new Set([...threads, ...(await this.#threadsWith(messages))])].filter(Boolean);
     if (ids.length === 1) return this.#threads.load(ids[0] as string); // `load` is cheaper than `loadAll`, because it transfers nothing if the thread is unchanged
     return this.#threads.loadAll(ids);
   }
@@ -167,7 +190,7 @@ export class HawserMemory extends Observations {
   async #put(messages: StorageMessageType[]): Promise<void> {
     for (const [threadId, rows] of Map.groupBy(messages, (message) => message.thread_id)) {
       const ids = rows.map(({ id }) => id);
-      const others = (await this.#byMessage.find(ids)).filter((other) => other !== threadId);
+      const others = (await this.#threadsWith(ids)).filter((other) => other !== threadId);
       await this.#change(threadId, async (_, db) => {
         for (const row of rows) db.messages.set(row.id, row);
         for (const thread of db.threads.values()) thread.updatedAt = new Date();
@@ -179,7 +202,7 @@ export class HawserMemory extends Observations {
   override async updateMessages(args: Args<"updateMessages">) {
     const updated = [];
     const moved: StorageMessageType[] = [];
-    for (const threadId of await this.#byMessage.find(args.messages.map(({ id }) => id))) {
+    for (const threadId of await this.#threadsWith(args.messages.map(({ id }) => id))) {
       const [messages, leaving] = await this.#change(threadId, async (store, db) => {
         const before = new Map(Array.from(db.messages, ([id, row]) => [id, { ...row }]));
         const messages = await store.updateMessages(args);
@@ -196,7 +219,7 @@ export class HawserMemory extends Observations {
   }
 
   override async deleteMessages(ids: string[]): Promise<void> {
-    for (const threadId of await this.#byMessage.find(ids)) await this.#change(threadId, (store) => store.deleteMessages(ids));
+    for (const threadId of await this.#threadsWith(ids)) await this.#change(threadId, (store) => store.deleteMessages(ids));
   }
 
   override async getResourceById(args: Args<"getResourceById">) {
@@ -219,6 +242,7 @@ export class HawserMemory extends Observations {
 
   override async dangerouslyClearAll(): Promise<void> {
     for (const rows of [this.#threads, this.#resources, this.#byMessage, this.#byResource]) await rows.clear();
+    await this.#marks.drain(async () => {});
     await this.clearObservations();
   }
 }

@@ -4,6 +4,8 @@
 // A copied thread, resource or run has its own identity, and using it never changes the original.
 
 import assert from "node:assert/strict";
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { after, before, test } from "node:test";
 import { Mastra } from "@mastra/core";
 import type { MemoryStorage } from "@mastra/core/storage";
@@ -15,7 +17,7 @@ import { guide, order } from "./app.js";
 
 // The types are resolved from this source file, but the import runs in the compiled test, which is
 // one directory deeper. The two paths therefore differ.
-const { copies, unchanged }: typeof import("../../typescript/dist/test/copies.js") = await import(
+const { copies, snapshot, unchanged }: typeof import("../../typescript/dist/test/copies.js") = await import(
   new URL("../../../typescript/dist/test/copies.js", import.meta.url).href
 );
 
@@ -120,6 +122,27 @@ test("the first change of an undeleted thread restores its index entries", async
   assert.equal(await say("real", "two"), "one | two");
   assert.equal((await memory.listMessagesById({ messageIds })).messages.length, 2);
 });
+
+for (const operation of ["undelete", "rollback", "restore"]) {
+  test(`messages are found by their ids directly after a ${operation}`, async () => {
+    const { memory } = open(`back-${operation}`);
+    const name = `back-${operation}/threads/real`;
+    await using folder = await mkdtempDisposable(`${tmpdir()}/hawser-`);
+    await say("real", "one");
+    const messageIds = ids((await memory.listMessages({ threadId: "real" })).messages);
+    const version = (await hawser.agent(name).show()).head;
+    await snapshot(hawser, "save", `${folder.path}/archive`, "--prefix", name);
+    await (operation === "rollback" ? memory.deleteMessages(messageIds) : memory.deleteThread({ threadId: "real" }));
+    assert.deepEqual((await memory.listMessagesById({ messageIds })).messages, []);
+
+    if (operation === "undelete") await hawser.agent(name).undelete();
+    else if (operation === "rollback") await hawser.agent(name).rollback(version);
+    else await snapshot(hawser, "restore", `${folder.path}/archive`, "--agent", name, "--yes");
+    await memory.deleteMessages(messageIds.slice(0, 1));
+    assert.deepEqual(ids((await memory.listMessagesById({ messageIds })).messages), messageIds.slice(1));
+    assert.deepEqual(await Array.fromAsync(hawser.agents({ prefix: `back-${operation}/recheck` })), []);
+  });
+}
 
 test("undeleted observations can be changed by their id", async () => {
   const { memory } = open("observed");

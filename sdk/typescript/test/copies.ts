@@ -12,10 +12,15 @@ import { promisify } from "node:util";
 import type { Server } from "../src/testing.js";
 
 /** Runs `hawser snapshot` against a test's cluster. */
-export async function snapshot(hawser: Server, ...args: string[]): Promise<void> {
+export function snapshot(hawser: Server, ...args: string[]): Promise<void> {
+  return command(hawser, "snapshot", ...args);
+}
+
+/** Runs `hawser` against a test's cluster. */
+export async function command(hawser: Server, ...args: string[]): Promise<void> {
   const { hostname, port } = new URL(hawser.url);
   const flags = ["--endpoints", `${hostname}:${Number(port) - 60}`, "--timeout", "60s"];
-  await promisify(execFile)(process.env.HAWSER_BINARY || "hawser", ["snapshot", ...args, ...flags]);
+  await promisify(execFile)(process.env.HAWSER_BINARY || "hawser", [...args, ...flags]);
 }
 
 async function restore(hawser: Server, flag: string, name: string, to: string): Promise<void> {
