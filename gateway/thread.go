@@ -56,6 +56,7 @@ type newestVersion = jsonview.Version
 type undeleteAnswer struct {
 	newestVersion
 	Missing []string      `json:"missing,omitempty" doc:"up to 1,000 agents of the conversation, or below the name, that are still missing"`
+	Lost    []string      `json:"lost,omitempty" doc:"those of the missing agents that the conversation needs, and that only an archive can restore; the undelete is then incomplete"`
 	Report  rewind.Report `json:"report,omitzero" doc:"the work that the undelete starts"`
 }
 
@@ -71,7 +72,7 @@ func (s *Server) undelete(ctx context.Context, in *undeleteRequest) (*undeleteAn
 	_, report, _ := checker(in.client).Undelete(reportCtx, in.agent(), in.Force) // the report contains the error
 	u, err := thread.Undelete(ctx, in.client, in.agent(), in.Force)
 	missing := u.Missing()
-	return &undeleteAnswer{jsonview.OfVersion(u.Head), missing[:min(len(missing), maxRemaining)], report}, err
+	return &undeleteAnswer{jsonview.OfVersion(u.Head), missing[:min(len(missing), maxRemaining)], u.Lost, report}, err
 }
 
 type eraseAnswer struct {
@@ -99,10 +100,11 @@ func (s *Server) erase(ctx context.Context, in *named) (*eraseAnswer, error) {
 }
 
 // remaining holds the response headers that report the agents of a conversation that a purge has not
-// reached. Unlike an erasure, a purge does not fail then, because a program may purge the agents one by one.
+// reached. Unlike an erasure, the request does not fail then, because a program may purge the parts before their root.
 type remaining struct {
 	Count  string `json:"-" header:"Hawser-Remaining" doc:"after a purge: the number of agents of the conversation, or below the name, that remain, or unknown if only an erasure can list them"`
 	Agents string `json:"-" header:"Hawser-Remaining-Agents" doc:"the first of those agents, percent-encoded and separated by commas"`
+	Parts  string `json:"-" header:"Hawser-Remaining-Parts" doc:"how many of those agents, from the first on, belong to the purged agent alone, such as the transcripts of a session's subagents; the purge is then incomplete"`
 }
 
 // maxRemainingBytes limits the header Hawser-Remaining-Agents. Any one name fits.
@@ -110,16 +112,21 @@ const maxRemainingBytes = 2048
 
 // remainingAfter returns the headers for a purge of an agent. Call it before the purge.
 func remainingAfter(ctx context.Context, c *client.Client, name string) remaining {
-	parts, err := thread.RestOf(ctx, c, name)
-	if err != nil || (len(parts) == 0 && hasUnlistedParts(ctx, c, name)) {
+	others, err := thread.RestOf(ctx, c, name)
+	if err != nil || (len(others) == 0 && hasUnlistedParts(ctx, c, name)) {
 		return remaining{Count: "unknown"}
 	}
 	below, err := thread.Below(ctx, c, name)
 	if err != nil {
 		return remaining{Count: "unknown"}
 	}
-	rest := thread.Names(parts)
-	rest = append(rest, slices.DeleteFunc(below, func(other string) bool { return slices.Contains(rest, other) })...)
+	rest := slices.DeleteFunc(thread.Names(others), func(other string) bool { return !thread.BelongsTo(other, name) })
+	parts := len(rest)
+	for _, other := range slices.Concat(thread.Names(others), below) {
+		if !slices.Contains(rest, other) {
+			rest = append(rest, other)
+		}
+	}
 	if len(rest) == 0 {
 		return remaining{}
 	}
@@ -132,7 +139,11 @@ func remainingAfter(ctx context.Context, c *client.Client, name string) remainin
 		}
 		names = append(names, encoded)
 	}
-	return remaining{Count: strconv.Itoa(len(rest)), Agents: strings.Join(names, ",")}
+	out := remaining{Count: strconv.Itoa(len(rest)), Agents: strings.Join(names, ",")}
+	if parts > 0 {
+		out.Parts = strconv.Itoa(parts)
+	}
+	return out
 }
 
 // hasUnlistedParts reports whether an agent may have parts that only a scan of a prefix finds. Such a scan

@@ -48,6 +48,16 @@ func TestPurge_ReportsRemainingAgents(t *testing.T) {
 			}
 		}
 
+		for _, name := range []string{"app/p/s", "app/p/s/subagents/a", "app/p/s/subagents/b", "app/p/s/notes"} {
+			save(name, lines)
+		}
+		for _, step := range []struct{ name, parts string }{{"app/p/s/subagents/a", ""}, {"app/p/s", "1"}, {"app/p/s/subagents/b", ""}} {
+			h := a.call("DELETE", "/v1/state/"+step.name+"?purge=true", "").want(t, 204, "").Header
+			if parts := h.Get("Hawser-Remaining-Parts"); parts != step.parts {
+				t.Errorf("the purge of %s reports %q parts, want %q", step.name, parts, step.parts)
+			}
+		}
+
 		save("long", graph)
 		save("long/first", graph)
 		for i := range 8 {

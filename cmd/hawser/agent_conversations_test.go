@@ -188,7 +188,7 @@ func TestConversations_ErasureOfAReusedID(t *testing.T) {
 	}
 }
 
-// Claim: an undelete names the agents that the thread still lacks.
+// Claim: an undelete names the agents that the thread still lacks. It fails only if the thread needs one of them.
 func TestConversations_UndeleteNamesMissingAgents(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -197,14 +197,18 @@ func TestConversations_UndeleteNamesMissingAgents(t *testing.T) {
 	want := []string{"langgraph/" + id, "server/runs/" + id + "/1"}
 	o.mustRun("agent delete "+want[1], "state save server/threads/"+id, "agent delete server/threads/"+id)
 	cmdtest.NoError(t, o.Client().Agent(want[0]).Delete(t.Context(), client.Purge()))
-	got := o.types(cmdutil.ExitOK, "", "agent undelete -o json server/threads/"+id, "no longer in the trash", "still deleted")
+	got := o.types(cmdutil.ExitConflict, "", "agent undelete -o json server/threads/"+id, "no longer in the trash", "still deleted")
 	if report := cmdtest.Decode[struct{ Missing []string }](t, got.Stdout); !slices.Equal(report.Missing, want) {
 		t.Errorf("the missing agents are %q, want %q", report.Missing, want)
 	}
+
+	id = o.serveThread(2, "{}", "")
+	o.mustRun("agent delete server/runs/"+id+"/1", "state save server/threads/"+id, "agent delete server/threads/"+id)
+	o.types(cmdutil.ExitOK, "", "agent undelete server/threads/"+id, "still deleted")
 }
 
 // Claim: a restore by either name of a thread covers the thread, from an archive and from an increment. It warns
-// only about an erased thread, a reused id or a part, and keeps the outcome of a run.
+// only about an erased thread or a part, needs --force for a reused id, and keeps the outcome of a run.
 func TestConversations_Restore(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -219,7 +223,9 @@ func TestConversations_Restore(t *testing.T) {
 	}
 	o.types(cmdutil.ExitOK, "", "state restore "+finished, "finished")
 	o.types(cmdutil.ExitOK, `{"created_at": "2026-01-01T00:00:00+00:00"}`, "state save "+record)
-	o.types(cmdutil.ExitOK, "", "snapshot restore --dry-run "+file+" --agent "+record, "other threads that have the same ids")
+	o.types(cmdutil.ExitConflict, "", "snapshot restore "+file+" --agent "+record, "other threads that have the same ids", "--force")
+	o.types(cmdutil.ExitOK, "", "state restore "+record, "2026-01-01")
+	o.types(cmdutil.ExitOK, "", "snapshot restore --dry-run --force "+file+" --agent "+record, "other threads that have the same ids")
 	for _, from := range []string{file, dir} {
 		for _, name := range []string{record, "langgraph/" + id} {
 			o.mustRun("agent delete --purge " + record)
@@ -255,4 +261,29 @@ func TestConversations_FullNamespace(t *testing.T) {
 	if isReported() {
 		t.Error("the doctor reports the quota of an empty namespace")
 	}
+}
+
+// Claim: the erasure of a durable run fails while its descendants remain. Other runs below its name do not count.
+func TestConversations_ErasureNamesChildRuns(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, hawsertest.StartCluster(t, 1)}
+	saveRun := func(id, parent string) {
+		o.types(cmdutil.ExitOK, `{"parent": {"id": "`+parent+`"}}`, "state save runs/"+id+" --label run=open --label workflow=v4:m:w")
+	}
+	saveRun("a", "")
+	saveRun("a/child", "a")
+	saveRun("a/child/deleted", "a/child")
+	saveRun("a/other", "")
+	saveRun("a/other/child", "a/other")
+	o.mustRun("agent delete runs/a/child/deleted")
+	want := []string{"runs/a/child", "runs/a/child/deleted"}
+	for range 2 { // the second erasure no longer has the parent
+		got := o.types(cmdutil.ExitConflict, "", "agent delete --purge -o json runs/a")
+		if left := cmdtest.Decode[thread.Remains](t, got.Stdout); !slices.Equal(left.RestOfRuns, want) {
+			t.Errorf("the erasure names the runs %q, want %q", left.RestOfRuns, want)
+		}
+	}
+	o.mustRun("agent delete --purge --yes --prefix runs/a/child")
+	o.types(cmdutil.ExitOK, "", "agent delete --purge runs/a", "runs/a/other, runs/a/other/child")
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/layout"
@@ -43,6 +44,13 @@ func RestOf(ctx context.Context, c *client.Client, name string) ([]Member, error
 	}
 	companions, err := Companions(ctx, c, []string{name})
 	return slices.Concat(graphs, transcripts, companions), err
+}
+
+// BelongsTo reports whether an agent that [RestOf] has returned for name is a part of that agent. Otherwise
+// name is itself a part, and the agent is its root or another part.
+func BelongsTo(agent, name string) bool {
+	companions, hasCompanions := layout.CompanionsOf(name)
+	return strings.HasPrefix(agent, layout.SubgraphPrefix(name)) || (hasCompanions && IsBelow(agent, companions))
 }
 
 // LeftByDelete returns the live agents of a conversation that [Delete] of one name will leave without purge.

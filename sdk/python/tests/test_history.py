@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import datetime
+import subprocess
 import threading
 from typing import Any
 
@@ -26,6 +27,7 @@ from hawserdb import (
     Watch,
     testing,
 )
+from hawserdb.dev import binary
 
 
 def test_goes_back_forks_and_compares(hawser: testing.Server, agent: Agent) -> None:
@@ -226,6 +228,38 @@ def test_purge_of_a_part_warns(hawser: testing.Server, caplog: pytest.LogCapture
     assert [text for text in caplog.messages if "purge" in text] == [
         "the purge of chats/jörg/tools has not reached all related agents: chats/jörg (1 in total)"
     ]
+
+
+def test_purge_fails_if_it_leaves_its_own_parts(hawser: testing.Server) -> None:
+    session, transcript = "app/project/a,b", "app/project/a,b/subagents/1"
+    for name in (session, transcript, "app/project/a,b/notes"):
+        hawser.call("PUT", f"state/{name}", body=b"{}", headers={"Content-Type": "application/jsonl"})
+    for _ in range(2):
+        with pytest.raises(HawserError, match="purge them too") as failure:
+            hawser.agent(session).delete(purge=True)
+        assert failure.value.reason_code == "erasure_incomplete"
+        assert failure.value.remaining == (transcript,)
+    hawser.agent(transcript).delete(purge=True)
+    hawser.agent(session).delete(purge=True)  # the notes are no part of the session
+
+
+def test_undelete_fails_if_its_thread_has_lost_an_agent(hawser: testing.Server) -> None:
+    thread = "00000000-0000-4000-8000-000000000001"
+    record, run = hawser.agent(f"server/threads/{thread}"), hawser.agent(f"server/runs/{thread}/1")
+    checkpoints = hawser.agent(f"langgraph/{thread}")
+    for each in (record, run, checkpoints):
+        each.save({})
+    run.delete()
+    record.delete()
+    record.undelete()  # the run was deleted on purpose
+    hawser.agent(record.name).delete()
+    port = int(hawser.url.rpartition(":")[2]) - 60
+    purge = ["agent", "delete", "--purge", "--yes", "--prefix", checkpoints.name]
+    done = subprocess.run([binary(), *purge, "--endpoints", f"127.0.0.1:{port}"], check=False)
+    assert done.returncode == 4
+    with pytest.raises(HawserError, match=f"no longer in the trash: {checkpoints.name}"):
+        record.undelete()
+    assert record.load() == {}
 
 
 def test_erasure_of_a_part_fails(hawser: testing.Server) -> None:

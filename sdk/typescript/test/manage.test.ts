@@ -8,6 +8,7 @@ import { after, test } from "node:test";
 import { Hawser, type RetentionOptions } from "../src/index.js";
 import { startServer } from "../src/testing.js";
 import * as aged from "./aged.js";
+import { command } from "./copies.js";
 import { until } from "./relay.js";
 
 const hawser = await startServer();
@@ -29,6 +30,28 @@ test("a purge of a part of a conversation warns", async (t) => {
     warn.mock.calls.map((call) => call.arguments[0]),
     ["hawserdb: the purge of chats/jörg/tools has not reached all related agents: chats/jörg (1 in total)"],
   );
+});
+
+test("a purge fails if it leaves its own parts", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const [session, transcript] = ["app/project/a,b", "app/project/a,b/subagents/1"];
+  for (const name of [session, transcript, `${session}/notes`]) {
+    await hawser.agent(name).save(new Uint8Array([1]), { contentType: "application/jsonl" });
+  }
+  const purge = (name: string) => hawser.agent(name).delete({ purge: true });
+  await assert.rejects(purge(session), { code: "refused", reasonCode: "erasure_incomplete", remaining: [transcript] });
+  await purge(transcript);
+  await purge(session); // the notes are no part of the session
+});
+
+test("an undelete fails if its thread has lost an agent", async () => {
+  const thread = "00000000-0000-4000-8000-000000000001";
+  const [record, checkpoints] = [`server/threads/${thread}`, `langgraph/${thread}`];
+  for (const name of [record, checkpoints, `server/runs/${thread}/1`]) await hawser.agent(name).save({});
+  await hawser.agent(record).delete();
+  await assert.rejects(command(hawser, "agent", "delete", "--purge", "--yes", "--prefix", checkpoints), { code: 4 });
+  await assert.rejects(hawser.agent(record).undelete(), { code: "refused", message: /no longer in the trash: langgraph/ });
+  assert.deepEqual(await hawser.agent(record).load(), {});
 });
 
 test("an erasure of a part fails and names the rest", async () => {

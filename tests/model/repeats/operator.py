@@ -233,7 +233,7 @@ class Operator:
             try:
                 return set(AGENT.findall(" ".join(self._stage.hawser.agent(name).erase())))
             except HawserError as error:
-                if error.reason != "erasure_incomplete":
+                if error.reason_code != "erasure_incomplete":
                     raise
                 return set(error.remaining)
         words = ["agent", "delete", name]

@@ -32,8 +32,9 @@ func UndeleteCommand(env *cmdutil.Env) *cli.Command {
 pins and effects. Its pending messages and its owner's claim are not restored. A thread is
 restored with all agents that were deleted with it, such as its subgraphs and runs. The
 command names the work that starts, and the agents of the thread or below the name that
-stay deleted. --prefix includes the children of a durable run. Retention spares the
-restored versions for 7 days.
+stay deleted. It exits with code 4 if the thread needs an agent that is permanently gone.
+--prefix includes the children of a durable run. Retention spares the restored versions
+for 7 days.
 
 If a program has created a new agent with that name, the deleted versions are inserted before
 the new versions, and the head does not change. The command prints how to continue from
@@ -105,7 +106,15 @@ func undeleteAgent(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 	}
 	env.PrintReport(report)
 	warnAbout(env, u.Deleted, "these agents of the conversation are still deleted: %s; if you need them, undelete them by name")
-	warnAbout(env, u.Lost, "these agents of the conversation are no longer in the trash: %s; restore the thread from an archive")
+	if err := printUndeleted(env, c, conn, u, report); err != nil || len(u.Lost) == 0 {
+		return err
+	}
+	return hawser.Errorf(hawser.CodeConflict, "undelete", u.Head.Agent.String(),
+		"the conversation is incomplete, because these agents are no longer in the trash: %s; restore the thread from an archive", thread.List(u.Lost))
+}
+
+// printUndeleted prints the result of the undelete of one name.
+func printUndeleted(env *cmdutil.Env, c *cli.Context, conn *client.Client, u thread.Undeletion, report rewind.Report) error {
 	view := undeletedView{cmdutil.NewVersionView(u.Head), []uint64{}, u.Missing(), c.Bool(cmdutil.FlagDryRun), report}
 	if view.DryRun {
 		return env.Result(c, view, "dry run: %s would exist with the state of version %d\n", cmdutil.Escape(cmp.Or(c.String(flagAs), u.Head.Agent.String())), u.Head.Number)

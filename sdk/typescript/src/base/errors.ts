@@ -72,7 +72,7 @@ export class HawserError extends Error {
   declare readonly attempts?: number;
   /** For `not_found` of a deleted agent: the `Hawser-Seen` header for a write that creates the agent again. */
   declare readonly seen?: string;
-  /** For the reason `erasure_incomplete`: the agents that `erase` has left. */
+  /** For the reason `erasure_incomplete`: the agents that `erase` or a purge has left. */
   declare readonly remaining?: string[];
 
   /** @internal */

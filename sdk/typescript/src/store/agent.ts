@@ -29,7 +29,7 @@ import type { StoreConnection } from "./handle.js";
 import { KnownVersion } from "./known-version.js";
 import { answers, Message } from "./message.js";
 import { readAsStep } from "./reader.js";
-import { warnAboutRemaining } from "./remaining.js";
+import { checkPurge, checkUndelete } from "./remaining.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
 
 /** Options for `Agent.save`. */
@@ -432,6 +432,8 @@ export class Agent {
    * Deletes the agent and all of its versions, unless another writer has saved since the last load.
    * `undelete` can restore it for 7 days, unless you set `purge`. You can also purge an agent that
    * is already deleted. To be certain that a whole conversation is gone, use `erase`.
+   * If a purge leaves parts of this agent's conversation, it purges this agent and throws an error whose
+   * `reasonCode` is `erasure_incomplete`, and whose `remaining` names those parts.
    */
   async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
     if (this.#head === 0) this.#adopt(purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber());
@@ -441,7 +443,7 @@ export class Agent {
     const query = { purge: purge ? "true" : undefined };
     const answer = await this.db.call("DELETE", `state/${this.name}`, { query, headers, write: true });
     this.setBase(0, answer.headers.get("Hawser-Seen"));
-    warnAboutRemaining(this.name, answer);
+    checkPurge(this.name, answer);
   }
 
   /**
@@ -471,15 +473,16 @@ export class Agent {
 
   /**
    * Restores an agent that was deleted in the last 7 days, and returns its newest version. Load the
-   * agent before you save. A conversation is restored with its other agents, and a warning names those
-   * that it still lacks. A thread of the LangGraph server whose id is in use again needs `force`.
+   * agent before you save. A conversation is restored with the agents that were deleted with it, and a
+   * warning names those that were deleted separately. If it needs an agent that is permanently gone, the
+   * call restores the rest and throws `refused`. A thread of the LangGraph server whose id is in use again needs `force`.
    * It throws `outcome_unknown` if no response arrives, and may then still be executed.
    */
   async undelete({ force = false }: { force?: boolean } = {}): Promise<Version> {
     const query = { force: force ? "true" : undefined };
     const answer = await this.db.call("POST", `undelete/${this.name}`, { query, write: true });
-    const { missing, ...version } = answer.json() as Version & { missing?: string[] };
-    if (missing) console.warn(`hawserdb: the conversation ${this.name} still lacks ${missing.join(", ")}`);
+    const { missing, lost, ...version } = answer.json() as Version & { missing?: string[]; lost?: string[] };
+    checkUndelete(this.name, missing, lost);
     return version;
   }
 
