@@ -122,11 +122,7 @@ func remainingAfter(ctx context.Context, c *client.Client, name string) remainin
 	}
 	rest := slices.DeleteFunc(thread.Names(others), func(other string) bool { return !thread.BelongsTo(other, name) })
 	parts := len(rest)
-	for _, other := range slices.Concat(thread.Names(others), below) {
-		if !slices.Contains(rest, other) {
-			rest = append(rest, other)
-		}
-	}
+	rest = thread.Union(thread.Union(rest, thread.Names(others)), below)
 	if len(rest) == 0 {
 		return remaining{}
 	}

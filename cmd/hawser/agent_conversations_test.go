@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
@@ -286,4 +287,38 @@ func TestConversations_ErasureNamesChildRuns(t *testing.T) {
 	}
 	o.mustRun("agent delete --purge --yes --prefix runs/a/child")
 	o.types(cmdutil.ExitOK, "", "agent delete --purge runs/a", "runs/a/other, runs/a/other/child")
+}
+
+// Claim: each repeat of an erasure names what the first run has left, although the agents that linked it to the
+// selection are gone. The erasure of another person, and the list of agents, do not notice.
+func TestConversations_RepeatedErasureNamesTheRest(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	const transcript = "app/p/s/subagents/1"
+	for _, selection := range []string{"--tag user=anna", "--prefix app/threads"} {
+		o := operator{t, hawsertest.StartCluster(t, 1)}
+		lines := " --content-type " + layout.LinesType
+		o.mustRun("state save app/threads/1 --tag user=anna"+lines, "state save app/observations/thread:1"+lines)
+		left := []string{"app/observations/thread:1"}
+		if strings.HasPrefix(selection, "--tag") {
+			o.mustRun("state save app/p/s --tag user=anna"+lines, "state save "+transcript+lines)
+			_, err := o.Client().Agent("app/p/s").Save(t.Context(), []byte("{}"), client.ContentType(layout.LinesType), client.Overwrite(),
+				client.Emit("desk", []byte("anna's text"), client.CreateRecipient("user=bob")))
+			cmdtest.NoError(t, err)
+			left = append(left, transcript, "desk")
+		}
+		erase := "agent delete --purge --yes " + selection
+		for range 3 {
+			o.types(cmdutil.ExitConflict, "", erase, left...)
+		}
+		o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --tag user=bob --prefix other")
+		o.wantAgents(strings.Join(left, " "))
+		for _, name := range left {
+			cmdtest.NoError(t, o.Client().Agent(name).Delete(t.Context(), client.Purge()))
+		}
+		o.types(cmdutil.ExitOK, "", erase)
+		for deleted, err := range o.Client().DeletedAgents(t.Context(), "") {
+			t.Errorf("%s has left %s in the trash (%v)", selection, deleted.ID, err)
+		}
+	}
 }

@@ -70,6 +70,8 @@ type batch struct {
 	verb, done, warning string
 	items               []batchItem
 	change              func(context.Context, batchItem) error
+	// prepare is called between the confirmation and the first change. It may be nil.
+	prepare func() error
 	// left describes what the change does not reach. Each of reviews completes it after the change.
 	left    leftovers
 	reviews []func(*batch) error
@@ -136,6 +138,11 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 	if !c.Bool(cmdutil.FlagDryRun) {
 		if err := confirmBatch(env, c, b); err != nil {
 			return 0, err
+		}
+		if b.prepare != nil {
+			if err := b.prepare(); err != nil {
+				return 0, err
+			}
 		}
 		changed, err = runBatch(env, call, b)
 	}

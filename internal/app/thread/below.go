@@ -16,9 +16,35 @@ import (
 // durableRuns precedes the id in the name of a durable run.
 const durableRuns = "runs/"
 
-// FindChildRuns moves the descendants of the named durable runs from r.Below to r.RestOfRuns. They contain
-// the arguments that their parents have passed. It also finds the children of a run that was purged.
-func (r *Remains) FindChildRuns(ctx context.Context, c *client.Client, names []string) error {
+// FindPartsBelow moves the agents that belong to the named agents from r.Below to the lists that make an erasure
+// incomplete. It also finds those of an agent that was purged.
+func (r *Remains) FindPartsBelow(ctx context.Context, c *client.Client, names []string) error {
+	transcripts, err := filter(ctx, r.Below, func(ctx context.Context, name string) (bool, error) {
+		if session, ok := layout.RootOfPart(name); !ok || !slices.Contains(names, session) {
+			return false, nil
+		}
+		return hasType(ctx, c, name, layout.LinesType)
+	})
+	if err != nil {
+		return err
+	}
+	r.RestOfThreads = Union(r.RestOfThreads, transcripts)
+	r.Below = slices.DeleteFunc(r.Below, func(name string) bool { return slices.Contains(transcripts, name) })
+	return r.findChildRuns(ctx, c, names)
+}
+
+// Union returns names, followed by those of others that it lacks.
+func Union(names, others []string) []string {
+	isListed := map[string]bool{}
+	for _, name := range names {
+		isListed[name] = true
+	}
+	return slices.Concat(names, slices.DeleteFunc(slices.Clone(others), func(name string) bool { return isListed[name] }))
+}
+
+// findChildRuns moves the descendants of the named durable runs from r.Below to r.RestOfRuns. They contain
+// the arguments that their parents have passed.
+func (r *Remains) findChildRuns(ctx context.Context, c *client.Client, names []string) error {
 	children, err := filter(ctx, r.Below, func(ctx context.Context, name string) (bool, error) { return isChildRun(ctx, c, name) })
 	if err != nil {
 		return err
@@ -27,13 +53,14 @@ func (r *Remains) FindChildRuns(ctx context.Context, c *client.Client, names []s
 	for _, name := range names {
 		isInTree[name] = true
 	}
+	var descendants []string
 	for _, child := range children { // sorted, so a parent precedes its children
 		if isInTree[layout.Parent(child)] {
 			isInTree[child] = true
-			r.RestOfRuns = append(r.RestOfRuns, child)
+			descendants = append(descendants, child)
 		}
 	}
-	r.RestOfRuns = slices.Compact(slices.Sorted(slices.Values(r.RestOfRuns)))
+	r.RestOfRuns = Union(r.RestOfRuns, descendants)
 	r.Below = slices.DeleteFunc(r.Below, func(name string) bool { return isInTree[name] })
 	return nil
 }
