@@ -110,7 +110,7 @@ func (n *Node) startBackup() {
 		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.componentLog("backup"),
 		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait,
 		Continues:   func() [16]byte { return n.machine.Info().Continues },
-		Incremental: cfg.IncrementalEvery, Unsaved: n.unsavedSince, WriteIncrement: n.writeIncrement,
+		Incremental: cfg.IncrementalEvery, Unsaved: n.unsavedSince, WriteIncrement: n.writeIncrement, IsAlone: n.cfg.Tuning.Alone,
 	})
 }
 

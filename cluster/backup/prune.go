@@ -190,7 +190,8 @@ func (s *Schedule) removeAbandoned(ctx context.Context, seen *uploads, unfinishe
 		}
 		switch {
 		case still < stallTimeout:
-			growing = growing || u.grew || dated < abandonedAfter
+			hasNoWriter := s.cfg.IsAlone && f.Changed.Before(s.started)
+			growing = growing || u.grew || (dated < abandonedAfter && !hasNoWriter)
 		case max(still, dated) >= limit:
 			if err := s.cfg.To.Remove(ctx, f); err == nil {
 				s.cfg.Logger.Info("unfinished archive removed", "to", s.cfg.To.String(), "name", f.Name)

@@ -30,7 +30,7 @@ const (
 	minPollsPerInterval = 20
 )
 
-// Config configures a [Schedule]. All fields are required except Keep, Continues, and those for increments.
+// Config configures a [Schedule]. All fields are required except Keep, Continues, IsAlone, and those for increments.
 type Config struct {
 	To backupstore.Place
 	// Every is the time between the starts of two archives. Keep is the retention time of archives;
@@ -53,6 +53,9 @@ type Config struct {
 	// Turn returns how many members get the chance to write a due backup before this node does. It
 	// also reports whether this node can write a backup now.
 	Turn func() (before int, able bool)
+	// IsAlone is set if the cluster never has another node. An unfinished archive that has not changed since
+	// the node's start then has no writer.
+	IsAlone bool
 	// Now returns the cluster's time, which dates archives and determines their age.
 	Now func(context.Context) (time.Time, error)
 	// Secrets returns the encryption keys, or nil if there are none. The first key encrypts new
@@ -103,8 +106,9 @@ type Status struct {
 // Schedule writes archives when they are due. Create one with [Start]. Its own times come from the
 // monotonic clock, while the times in [Status] come from the cluster's clock.
 type Schedule struct {
-	cfg   Config
-	tasks async.Group
+	cfg     Config
+	started time.Time
+	tasks   async.Group
 	// seen is the list of archives at the last poll. changed is when any node was last seen working
 	// on the archives.
 	seen    string
@@ -162,7 +166,7 @@ type Schedule struct {
 
 // Start starts a Schedule. Call Close to stop it.
 func Start(cfg Config) *Schedule {
-	s := &Schedule{cfg: cfg, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
+	s := &Schedule{cfg: cfg, started: time.Now(), pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
 	s.positions, s.wake, s.increments.wake = map[string]snapshot.Position{}, make(chan struct{}, 1), make(chan struct{}, 1)
 	s.isKeyStale.Store(true)
 	s.tasks.Go(func(ctx context.Context) {

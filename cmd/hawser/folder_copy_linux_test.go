@@ -163,3 +163,17 @@ func TestFolder_MoveKeepsStatesAndKeys(t *testing.T) {
 		t.Errorf("got the state %q and error %v, want open", got, err)
 	}
 }
+
+// Claim: the file of a node that was killed during its first archive, as after a move, delays no backup.
+func TestFolder_UnfinishedArchiveDelaysNoBackup(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	backups := t.TempDir()
+	f := newBackedUpFolder(t, backups)
+	f.saveAndStop("first")
+	shellIn(t, backups, nil, `rm -f *.increment; for name in *.hawser; do mv "$name" "$name.partial-1"; done`)
+	f.saveAndStop("second")
+	if got := f.hawser("", "snapshot", "state", "get", backups, "ada"); got != "second" {
+		t.Errorf("the backups have the state %q, want second", got)
+	}
+}
