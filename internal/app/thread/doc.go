@@ -13,6 +13,6 @@
 //   - A delete of a [layout.Thread] first moves the root to the trash, so that the thread's program
 //     creates no further agents. A purge ends with the root and then the named agent, because
 //     their tags and metadata link the thread to a person.
-//   - An undelete of a [layout.Thread] restores the root after the parts. Every undelete then lists the
-//     conversation again, and reports the agents that are missing.
+//   - An undelete restores the root after the parts, except for subgraphs without the server. It then
+//     lists the conversation again, and reports the agents that are missing.
 package thread

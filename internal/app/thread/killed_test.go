@@ -99,3 +99,30 @@ func (t chat) killAndRepeat(selection string, steps int) bool {
 	}
 	return isKilled
 }
+
+// Claim: wherever the undelete of a session with a custom prefix is killed, its repeat restores the transcript.
+func TestUndelete_Killed(t *testing.T) {
+	runChat(t, func(t chat) {
+		for steps, isKilled := 1, true; isKilled; steps++ {
+			session := fmt.Sprintf("app/project/%d", steps)
+			for _, name := range []string{session, session + "/subagents/1"} {
+				_, err := t.c.Agent(name).Save(t.Context(), []byte("{}"), client.ContentType(layout.LinesType))
+				t.must(err)
+				t.must(t.c.Agent(name).Delete(t.Context()))
+			}
+			ctx := &mortal{}
+			ctx.Context, ctx.kill = context.WithCancel(t.Context())
+			ctx.steps.Store(int64(steps))
+			_, _ = thread.Undelete(ctx, t.c, t.c.Agent(session), false) // the repeat reports any other error
+			isKilled = ctx.Err() != nil
+			ctx.kill()
+			time.Sleep(time.Second) // calls that were already sent take effect
+
+			u, err := thread.Undelete(t.Context(), t.c, t.c.Agent(session), false)
+			t.must(err)
+			if missing := u.Missing(); len(missing) > 0 {
+				t.Fatalf("after a kill at step %d, repeating the undelete leaves %q", steps, missing)
+			}
+		}
+	})
+}

@@ -181,22 +181,36 @@ func mayHaveNeighbors(head hawser.Version) bool {
 	return head.ContentType == layout.LinesType || head.Labels[layout.A2ATaskLabel] != ""
 }
 
-// undeleteWithCompanions undeletes an agent, and the parts of its conversation that were deleted after it.
+// undeleteWithCompanions undeletes an agent, and the parts of its conversation that were deleted after it. The
+// parts are first, because a repeat finds them only while the agent is deleted.
 func (u *Undeletion) undeleteWithCompanions(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
-	self, _, err := inTrash(ctx, c, a.ID().Name)
+	parts, err := deletedCompanions(ctx, c, a)
 	if err != nil {
 		return hawser.Version{}, err
 	}
-	head, err := u.undeleteCheckpoints(ctx, c, a)
-	if _, isPart := layout.RootOfPart(a.ID().Name); err != nil || isPart || self.ID.IsZero() || self.Recreated {
-		return head, err
+	if err := u.undeleteAll(ctx, c, parts); err != nil {
+		return hawser.Version{}, err
+	}
+	return u.undeleteCheckpoints(ctx, c, a)
+}
+
+// deletedCompanions returns the parts of a deleted agent's conversation that were deleted after it.
+func deletedCompanions(ctx context.Context, c *client.Client, a *client.Agent) ([]string, error) {
+	name := a.ID().Name
+	if _, isPart := layout.RootOfPart(name); isPart || !layout.MayHaveCustomLayout(name) {
+		return nil, nil
+	}
+	self, _, err := inTrash(ctx, c, name)
+	if err != nil || self.ID.IsZero() || self.Recreated {
+		return nil, err
+	}
+	head, _, err := HeadAfterUndelete(ctx, a)
+	if err != nil {
+		return nil, err
 	}
 	parts, err := neighborsOf(ctx, c, head)
-	if err != nil {
-		return head, err
-	}
 	parts = slices.DeleteFunc(parts, func(m Member) bool { return m.Live != nil || m.Deleted.DeletedAt.Before(self.DeletedAt) })
-	return head, u.undeleteAll(ctx, c, Names(parts))
+	return Names(parts), err
 }
 
 // undeleteThread undeletes a thread that agent a names. If the root is live, it undeletes only a, unless
