@@ -285,6 +285,12 @@ func TestConversations_ErasureNamesChildRuns(t *testing.T) {
 			t.Errorf("the erasure names the runs %q, want %q", left.RestOfRuns, want)
 		}
 	}
+	saveRun("b", "")
+	saveRun("b/search-5f0c2a9be174", "b")
+	file := filepath.Join(t.TempDir(), "a.hawser")
+	o.mustRun("snapshot save "+file, "snapshot purge "+file+" runs/a/other/child")
+	o.types(cmdutil.ExitConflict, "", "snapshot purge "+file+" runs/b", "runs/b/search-5f0c2a9be174")
+
 	o.mustRun("agent delete --purge --yes --prefix runs/a/child")
 	o.types(cmdutil.ExitOK, "", "agent delete --purge runs/a", "runs/a/other, runs/a/other/child")
 }

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"path"
+	"regexp"
 	"strings"
 )
 
@@ -18,6 +19,9 @@ const (
 
 // A2ATaskLabel is a label that every version of an A2A task has, below any prefix.
 const A2ATaskLabel = "a2a.state"
+
+// DurableRuns precedes the id in the name of a durable run.
+const DurableRuns = "runs/"
 
 // KindLabel is the label by which an adapter declares the root of a conversation below any prefix.
 const KindLabel = "conversation.kind"
@@ -70,6 +74,15 @@ func RootOfPart(name string) (root string, ok bool) {
 	}
 	store, id, ok := strings.Cut(name, "/observations/thread:")
 	return store + "/threads/" + id, ok && !strings.Contains(id, "/")
+}
+
+// childSegments matches the segments that durable runs append to the ids of their children.
+var childSegments = regexp.MustCompile(`^(/[^/]*-[0-9a-f]{12})+$`)
+
+// MayDescendFrom reports whether name has the form of a descendant of the durable run with the name run.
+func MayDescendFrom(name, run string) bool {
+	rest, ok := strings.CutPrefix(name, run)
+	return ok && strings.HasPrefix(run, DurableRuns) && childSegments.MatchString(rest)
 }
 
 // hashedStem begins the segment that an adapter uses instead of an id that does not fit into a name.

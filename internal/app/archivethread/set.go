@@ -83,11 +83,14 @@ func (s *Set) isPartOfThreadWith(name, other string) bool {
 	return isSubgraph && s.includes(root, other) || s.mayBePartOf(name, other)
 }
 
-// mayBePartOf reports whether another agent may belong to an A2A task, or to a thread with a custom prefix. A purge does not
-// remove such an agent, because the backups do not prove that both are one conversation.
+// mayBePartOf reports whether another agent may belong to an A2A task, a durable run, or a thread with a custom prefix. A
+// purge does not remove such an agent, because the backups do not prove that both are one conversation.
 func (s *Set) mayBePartOf(name, other string) bool {
 	areBoth := func(contentType string) bool {
 		return s.mayHaveType(name, contentType) && s.hasType(other, contentType)
+	}
+	if s.of(other).isRun && layout.MayDescendFrom(other, name) {
+		return true
 	}
 	if prefix, ok := layout.CompanionsOf(name); ok && thread.IsBelow(other, prefix) {
 		return s.mayHaveType(name, layout.LinesType) || layout.IsA2ATask(name)

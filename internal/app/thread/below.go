@@ -13,9 +13,6 @@ import (
 	"github.com/hawserdb/hawser/internal/layout"
 )
 
-// durableRuns precedes the id in the name of a durable run.
-const durableRuns = "runs/"
-
 // FindPartsBelow moves the agents that belong to the named agents from r.Below to the lists that make an erasure
 // incomplete. It also finds those of an agent that was purged.
 func (r *Remains) FindPartsBelow(ctx context.Context, c *client.Client, names []string) error {
@@ -67,7 +64,7 @@ func (r *Remains) findChildRuns(ctx context.Context, c *client.Client, names []s
 
 // isChildRun reports whether a live or deleted agent is a durable run that the run directly above it has started.
 func isChildRun(ctx context.Context, c *client.Client, name string) (bool, error) {
-	if !strings.HasPrefix(name, durableRuns) {
+	if !strings.HasPrefix(name, layout.DurableRuns) {
 		return false, nil
 	}
 	info, err := show(ctx, c.Agent(name))
@@ -90,5 +87,5 @@ func isChildRun(ctx context.Context, c *client.Client, name string) (bool, error
 	}
 	var run struct{ Parent struct{ ID string } }
 	_ = json.Unmarshal(record.State, &run) // the state of another program has no such field
-	return IsRunVersion(record.Version) && durableRuns+run.Parent.ID == layout.Parent(name), nil
+	return IsRunVersion(record.Version) && layout.DurableRuns+run.Parent.ID == layout.Parent(name), nil
 }

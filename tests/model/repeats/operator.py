@@ -235,7 +235,9 @@ class Operator:
             except HawserError as error:
                 if error.reason_code != "erasure_incomplete":
                     raise
-                return set(error.remaining)
+                left = self._shop.agents()  # erasing a remaining agent names those below it
+                below = {one for one in left if any(is_below(one, x) for x in error.remaining)}
+                return below.union(error.remaining)
         words = ["agent", "delete", name]
         if "by_prefix" in event:
             words[2:] = ["--prefix", event["prefix"], "--force", "--yes"]
