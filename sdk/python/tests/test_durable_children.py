@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -16,10 +17,11 @@ from outside import working
 from runs import advance, idle_in
 from wait import until
 
-from hawserdb import Agent, NotFound, durable
+from hawserdb import Agent, NotFound, Unavailable, durable
 from hawserdb._base.errors import from_problem
 from hawserdb.durable import control
-from hawserdb.durable._driver import mailbox
+from hawserdb.durable._driver import mailbox, steps
+from hawserdb.durable._runner import resume
 from hawserdb.durable.workflow import WorkflowFunction
 
 
@@ -301,6 +303,26 @@ def test_a_timeout_of_asyncio_cancels_the_child(db):
 
     assert advance(db, impatient, "a").wakes_at
     assert (advance(db, impatient, "a", days=1), states("a")) == ("too slow", ["done", "cancelled"])
+
+
+def test_an_outage_at_the_end_of_a_run_leaves_no_abandoned_child(db, monkeypatch):
+    outages, cancel_abandoned = [Unavailable("no leader")], resume.cancel_abandoned
+
+    def unreliable(execution):
+        if outages:
+            raise outages.pop()
+        cancel_abandoned(execution)
+
+    @durable.workflow
+    async def impatient(run):
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(run.call(listen), 3600)
+
+    assert advance(db, impatient, "a").wakes_at
+    monkeypatch.setattr(steps, "cancel_abandoned", lambda *_: None)  # as if the run ends first
+    monkeypatch.setattr(resume, "cancel_abandoned", unreliable)
+    advance(db, impatient, "a", days=1)
+    assert (outages, states("a")) == ([], ["done", "cancelled"])
 
 
 def test_changed_arguments_of_a_waiting_call_ask_a_person(db):

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._base.errors import HawserError, OwnershipLost, TooLarge
+from ..._base.monotonic import now
 from ..._base.scrub import shorten
 from ..._engine import events, kinds
 from ..._engine.questions import withdraw_unreached
@@ -33,7 +34,7 @@ from .._driver.execution import Execution
 from .._driver.late import CLEANUP_WAIT
 from .._driver.pauses import Pause
 from .._driver.policy import FAILURES, RETRIES, Policy
-from .._journal.claim import log
+from .._journal.claim import MAX_PAUSE, log
 from .._journal.failure import describe
 from .._journal.journal import (
     CANCELLED,
@@ -272,14 +273,27 @@ def _with_mailbox(execution: Execution) -> Iterator[None]:
         execution.mailbox.close()
         execution.slot.park(is_parked=False)
         if "children" in execution.journal.about and not execution.journal.claim.over.done():
-            try:
-                cancel_abandoned(execution)
-            except HawserError as error:
-                log.warning(
-                    "run %r cannot cancel a child for which it no longer waits: %s",
-                    execution.id,
-                    error,
-                )
+            _cancel_abandoned(execution)
+
+
+def _cancel_abandoned(execution: Execution) -> None:
+    """Cancel the children that the workflow no longer awaits, and wait through an outage.
+
+    The next save may finish the run, after which no execution would cancel them.
+    """
+    claim, began = execution.journal.claim, now()
+    while not claim.over.done():
+        try:
+            return cancel_abandoned(execution)
+        except HawserError as error:
+            log.warning(
+                "run %r cannot cancel a child for which it no longer waits: %s", execution.id, error
+            )
+            if error.retry == "never":
+                return
+        if now() >= began + claim.linger:
+            return claim.close()  # the next owner replays the run, and cancels them
+        concurrent.futures.wait([claim.over], MAX_PAUSE)
 
 
 def _isolate(execution: Execution, deaths: int) -> None:
