@@ -233,7 +233,9 @@ def test_purge_of_a_part_warns(hawser: testing.Server, caplog: pytest.LogCapture
 def test_purge_fails_if_it_leaves_its_own_parts(hawser: testing.Server) -> None:
     session, transcript = "app/project/a,b", "app/project/a,b/subagents/1"
     for name in (session, transcript, "app/project/a,b/notes"):
-        hawser.call("PUT", f"state/{name}", body=b"{}", headers={"Content-Type": "application/jsonl"})
+        hawser.call(
+            "PUT", f"state/{name}", body=b"{}", headers={"Content-Type": "application/jsonl"}
+        )
     for _ in range(2):
         with pytest.raises(HawserError, match="purge them too") as failure:
             hawser.agent(session).delete(purge=True)

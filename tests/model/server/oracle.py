@@ -182,7 +182,7 @@ class Oracle:
     def _reject_result(self, turn: Turn, before: Snapshot) -> None:
         """Perform the run again without the step that has returned an invalid result.
 
-        If that step was the last one, the run succeeds, and the next message fails and drops the step.
+        If that step was the last one, the run succeeds. The next message fails, and drops the step.
         """
         succeeded = (turn.expected, self.plain.save()) if self._has_succeeded(turn) else None
         self.plain.load(before)

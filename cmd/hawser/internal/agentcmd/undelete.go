@@ -106,18 +106,15 @@ func undeleteAgent(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 	}
 	env.PrintReport(report)
 	warnAbout(env, u.Deleted, "these agents of the conversation are still deleted: %s; if you need them, undelete them by name")
-	if err := printUndeleted(env, c, conn, u, report); err != nil || len(u.Lost) == 0 {
-		return err
+	var incomplete error
+	if len(u.Lost) > 0 {
+		incomplete = hawser.Errorf(hawser.CodeConflict, "undelete", u.Head.Agent.String(),
+			"the conversation is incomplete, because these agents are no longer in the trash: %s; restore the thread from an archive", thread.List(u.Lost))
 	}
-	return hawser.Errorf(hawser.CodeConflict, "undelete", u.Head.Agent.String(),
-		"the conversation is incomplete, because these agents are no longer in the trash: %s; restore the thread from an archive", thread.List(u.Lost))
-}
-
-// printUndeleted prints the result of the undelete of one name.
-func printUndeleted(env *cmdutil.Env, c *cli.Context, conn *client.Client, u thread.Undeletion, report rewind.Report) error {
 	view := undeletedView{cmdutil.NewVersionView(u.Head), []uint64{}, u.Missing(), c.Bool(cmdutil.FlagDryRun), report}
 	if view.DryRun {
-		return env.Result(c, view, "dry run: %s would exist with the state of version %d\n", cmdutil.Escape(cmp.Or(c.String(flagAs), u.Head.Agent.String())), u.Head.Number)
+		target := cmdutil.Escape(cmp.Or(c.String(flagAs), u.Head.Agent.String()))
+		return errors.Join(env.Result(c, view, "dry run: %s would exist with the state of version %d\n", target, u.Head.Number), incomplete)
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout))
 	defer cancel()
@@ -140,7 +137,7 @@ func printUndeleted(env *cmdutil.Env, c *cli.Context, conn *client.Client, u thr
 			lines = append(lines, continueAdvice(c, name, number))
 		}
 	}
-	return env.Result(c, view, "%s", strings.Join(lines, ""))
+	return errors.Join(env.Result(c, view, "%s", strings.Join(lines, "")), incomplete)
 }
 
 // undeleteBatch undeletes the deleted agents below --prefix.

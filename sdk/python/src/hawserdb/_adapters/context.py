@@ -54,7 +54,6 @@ DEFAULT_POLICY = Policy()
 Change = dict[str, Any]
 
 
-
 def ignores_instructions(run: Run) -> bool:
     """Report whether the arguments of a model's step exclude instructions.
 

@@ -594,14 +594,18 @@ class _LocalRun:
         # Without a timeout, a claim keeps its place in the queue, but does not notice the stop.
         self._claim_timeout = PAUSE if parent or worker.is_interruptible else None
         # Only a child waits for its limits: for a Limit in the queue, for an integer at the worker.
-        self._queue: ChildClaims | None = parent._child_claims if parent and workflow._limit else None
+        self._queue: ChildClaims | None = (
+            parent._child_claims if parent and workflow._limit else None
+        )
         self._max_per_worker = workflow._max_per_worker if parent and not skip_time else None
         self._clock = Clock(agent._db._clock, skips=skip_time)
         self._executions = 0
         self._was_claimed = False
         self._ended: Future[None] = Future()  # stops the children
         self._children: dict[str, Future[Any]] = {}
-        self._child_claims: ChildClaims | None = None if skip_time else ChildClaims(ttl, self._ended)
+        self._child_claims: ChildClaims | None = (
+            None if skip_time else ChildClaims(ttl, self._ended)
+        )
         # A run under a concurrency limit is suspended while it waits for its child runs. Otherwise
         # it would keep its slot in the limit, which the children may need.
         has_slot = self._max_per_worker or (workflow._limit and workflow._limit.concurrency)

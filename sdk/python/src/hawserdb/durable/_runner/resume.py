@@ -284,15 +284,16 @@ def _cancel_abandoned(execution: Execution) -> None:
     claim, began = execution.journal.claim, now()
     while not claim.over.done():
         try:
-            return cancel_abandoned(execution)
+            cancel_abandoned(execution)
+            return
         except HawserError as error:
             log.warning(
                 "run %r cannot cancel a child for which it no longer waits: %s", execution.id, error
             )
             if error.retry == "never":
-                return
+                return None
         if now() >= began + claim.linger:
-            return claim.close()  # the next owner replays the run, and cancels them
+            claim.close()  # the next owner replays the run, and cancels them
         concurrent.futures.wait([claim.over], MAX_PAUSE)
 
 

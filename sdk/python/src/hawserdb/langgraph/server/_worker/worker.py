@@ -421,10 +421,10 @@ class RunAttempt:
         return outcome
 
     async def _report_failed_rollback(self, entry: RunEntry) -> Result:
-        """Return the end of a run that cannot be undone, and fail the runs that would replace it."""
+        """Return the end of a run that cannot be undone, and fail the runs that replace it."""
         message = (
             f"run {entry['run_id']} cannot be rolled back, because retention or a restore has "
-            "removed the versions of its start; the run is stopped, and the thread keeps its steps; "
+            "removed the versions of its start; it is stopped, and the thread keeps its steps; "
             'to continue from them, use multitask_strategy="interrupt"'
         )
         for other in self._thread["open"]:
