@@ -282,6 +282,7 @@ def test_a_last_result_is_dropped_only_if_it_would_fail_the_next_message(
     checkpoint = chat.state()["checkpoint"] if names_checkpoint else None
     failure = chat.run(say("a"), checkpoint=checkpoint)["__error__"]
     assert "the last node of the previous run" in failure["message"]
+    assert chat.sdk.threads.get(chat.id)["status"] == "error"
     assert texts(chat.run(say("a"))) == [
         "bad end",
         *TURN,

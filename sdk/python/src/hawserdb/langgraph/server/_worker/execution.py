@@ -280,6 +280,7 @@ class GraphExecution:
                 if earlier.valid:
                     message = DISCARDED + rejection["message"].removeprefix(DISCARDED)
                     result.outcome = failure(rejection["error"], message)
+                    result.keeps_questions = False  # the discarded node waits for no approval
                     await self.note({"failure": result.outcome})
                     await continue_from(reader, earlier.valid)
         except Exception as error:  # a graph factory that keeps failing must not keep the run open
