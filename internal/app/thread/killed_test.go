@@ -110,8 +110,8 @@ func TestUndelete_Killed(t *testing.T) {
 				t.must(err)
 				t.must(t.c.Agent(name).Delete(t.Context()))
 			}
-			ctx := &mortal{}
-			ctx.Context, ctx.kill = context.WithCancel(t.Context())
+			inner, kill := context.WithCancel(t.Context())
+			ctx := &mortal{Context: inner, kill: kill}
 			ctx.steps.Store(int64(steps))
 			_, _ = thread.Undelete(ctx, t.c, t.c.Agent(session), false) // the repeat reports any other error
 			isKilled = ctx.Err() != nil
