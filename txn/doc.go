@@ -33,9 +33,13 @@
 // notification of the abort. A yes vote binds the agent until the decision, even if the agent's
 // owner changes.
 //
-// [Step] has no access to a clock, other transactions or agents. The caller must ensure that the
-// transaction is first in the agent's queue, and that the voter owns the agent. Step runs
-// [Txn.Check] before and after each step, and checks that the step reverses no earlier step.
+// A vote that the leader holds in memory is not a vote in this sense, and can be withdrawn. It reaches
+// this package only when a command stores it, or decides the transaction with it.
+//
+// [Step] has no access to a clock, other transactions or agents. The caller must ensure that the voter
+// may write the agent. Before it stores a yes, it must also ensure that the transaction is first in the
+// agent's queue. Step runs [Txn.Check] before and after each step, and checks that the step reverses no
+// earlier step.
 //
 // # Stability
 //

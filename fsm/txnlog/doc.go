@@ -10,6 +10,10 @@
 // it also removes the oldest entries that are not protected. Rollbacks and the commits that must not
 // be repeated are protected. A rollback is younger than the commits that it undoes, so it outlives them.
 //
+// From [table.Level11] on, a transaction may have no record, so only its entry keeps a retry from committing
+// again. Trim stops at such an entry until its deadline. A log can therefore exceed its limits by the decisions
+// of ten minutes, which is the max timeout of a transaction.
+//
 // # Keys
 //
 //	N ns                        [Header]
