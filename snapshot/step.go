@@ -50,7 +50,7 @@ func (s *StepCommit) BelongsTo(version uint64) bool {
 }
 
 // NeedsSteps reports whether item needs archive format 7, which adds the step commits, the origin of the
-// idempotency keys, and the first tags of an inbox.
+// idempotency keys, the first tags of an inbox, and the attempt of a transaction.
 func NeedsSteps(item Item) bool {
 	switch item := item.(type) {
 	case *TxnLogMarker:

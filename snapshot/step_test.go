@@ -101,6 +101,34 @@ func TestInbox_FirstTags(t *testing.T) {
 	}
 }
 
+// Claim: the attempt of a transaction survives a round trip, and enters no archive of an earlier format.
+func TestTransaction_Attempt(t *testing.T) {
+	items := txnLogItems()
+	items[0] = &TxnLogMarker{Fences: true, Steps: true}
+	items[6].(*Transaction).Attempt = 1_800_000_000_000_000
+	items[9].(*Decision).Attempt = 1_800_000_000_000_000
+	file, err := writeWork(items)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := parsedItems(t, open(t, file)); !reflect.DeepEqual(got, items) {
+		t.Errorf("read %+v, want %+v", got, items)
+	}
+	for format, convert := range map[int]func(Item) Item{4: WithoutTxnLog, 5: WithoutFences, 6: WithoutSteps} {
+		var older []Item
+		for _, item := range items {
+			older = append(older, convert(item))
+		}
+		if _, err := writeWork(older); err != nil {
+			t.Errorf("format %d: %v", format, err)
+		}
+		older[6] = items[6]
+		if _, err := writeWork(older); !errors.Is(err, hawser.ErrCorrupt) {
+			t.Errorf("an attempt in format %d: got %v, want corrupt", format, err)
+		}
+	}
+}
+
 func TestStepCommit_BelongsTo(t *testing.T) {
 	commit := *txnLogItems()[6].(*Transaction) // gives the agent "a" its version 2
 	for name, tt := range map[string]struct {
