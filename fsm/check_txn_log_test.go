@@ -70,6 +70,11 @@ func (k *checker) indexOfLogItem(position, value string, count *logCounts) (inde
 	t, err := table.ParseTxn([]byte(value))
 	k.equal(err == nil && t.Done(), true, "entry %q: %v", position, err)
 	count.entries++
+	if t.Attempt != 0 { // the transaction may never have had a record
+		for i := range t.Participants {
+			k.checkMade(&t, i)
+		}
+	}
 	listed := string([]byte{table.StoredFormat})
 	index = map[string]string{map[hawser.TxnState]string{hawser.TxnAborted: "b", hawser.TxnCommitted: "c"}[t.State] + t.ID.ID: position}
 	for _, p := range t.Participants {

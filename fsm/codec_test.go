@@ -182,6 +182,15 @@ var (
 		&twophase.VoteTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Yes: true, Attempt: 300},
 		&twophase.DecideTxn{ID: sampleTxnID, Commit: true, Attempt: 300},
 		&twophase.AcknowledgeTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Attempt: 300},
+		&twophase.AcknowledgeTxn{ID: sampleTxnID, Agent: sampleSave.Agent, IfUnowned: true},
+		sampleArrived,
+		&twophase.SettleTxn{Begin: sampleArrived, Votes: []twophase.MemoryVote{
+			{Yes: true, Fence: 1 << 40, Base: 300, BaseHash: hawser.Hash{8}, State: sampleSave}, {Participant: 1, Yes: true},
+		}},
+		&twophase.SettleTxn{
+			ID: sampleTxnID, Attempt: 1e15, Votes: []twophase.MemoryVote{{Participant: 2, Reason: "no wish", Base: 300}},
+			Notes: []twophase.Note{{HasAgreed: true}, {Participant: 1, Failure: "f"}},
+		},
 		&twophase.ReportFailure{ID: sampleTxnID, Agent: sampleSave.Agent, Reason: "r", Fence: 1 << 40, Generation: 301, Attempt: 300},
 		&txnlog.Configure{Namespace: "default", Keep: 1e12, MaxBytes: 1 << 40},
 		&txnlog.Trim{Namespace: "default"},
@@ -200,6 +209,10 @@ var (
 		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 300}, Labels: map[string]string{"k": "v"}, Payload: []byte("m"), Generation: 300},
 		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 300}, Payload: []byte("m"), From: "a/b", Fence: 300},
 		&inbox.SendMessage{Agent: sampleRef.Agent, ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 1}, Payload: []byte("m"), From: "a/b", Timeout: 1e10, TimedOut: true},
+	}
+	sampleArrived = &twophase.BeginTxn{
+		ID: sampleTxnID, Participants: []twophase.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("p")}}, Deadline: 1e18,
+		Arrival: twophase.Arrival{Attempt: 1e15, InMemory: 1, Seen: []uint64{300}},
 	}
 	sampleTxn = &table.TxnRecord{
 		ID: sampleTxnID, Manual: true, Begun: 1e18, Deadline: 1e18 + 1e10, State: hawser.TxnCommitted, Decided: 1e18 + 1,
@@ -348,6 +361,11 @@ func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &claim.HoldRecord{}))
 	f.Add(table.Encode(nil, &table.EventsRecord{Time: 1e18, Events: sampleEvents}))
 	f.Add(table.Encode(nil, sampleTxn))
+	arrived, rolledBack := *sampleTxn, a
+	arrived.Attempt = 1e15
+	rolledBack.CutVersion = 8
+	f.Add(table.Encode(nil, &arrived))
+	f.Add(table.Encode(nil, &rolledBack))
 	f.Add(table.Encode(nil, &table.StagedVote{Txn: "t-1", Version: sampleChain}))
 	f.Add(table.Encode(nil, &table.StagedVote{Txn: "t-1"}))
 	f.Fuzz(func(t *testing.T, data []byte) {

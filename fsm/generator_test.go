@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
@@ -74,6 +75,8 @@ type generator struct {
 	// marks counts the states that generated votes have carried. The generator uses it to give each
 	// such state a unique marker.
 	marks int
+	// arrived holds the requests in the leader's memory.
+	arrived []*twophase.BeginTxn
 }
 
 func newGenerator(t *testing.T, rng *rand.Rand) *generator {
@@ -85,7 +88,7 @@ func newGenerator(t *testing.T, rng *rand.Rand) *generator {
 		t: t, rng: rng, m: open(t, "state", opts), states: states,
 		model: &model{
 			t: t, agents: map[hawser.AgentID]*modelAgent{}, txns: map[hawser.TxnID]*modelTxn{}, logged: map[hawser.TxnID]*modelTxn{}, states: states,
-			committed: map[hawser.Hash]bool{}, outcomes: map[string]int{},
+			committed: map[hawser.Hash]bool{}, outcomes: map[string]int{}, decisions: map[decisionKey]*modelTxn{},
 		},
 	}
 }
@@ -189,6 +192,8 @@ func (g *generator) fresh() []fsm.Command {
 		return one(&fsm.TrimEvents{Before: hawser.Revision(g.rng.Uint64N(g.model.revision + 3))})
 	case n < 70:
 		return one(g.coordinate())
+	case n < 85 && g.model.level >= table.Level11:
+		return g.settle()
 	case n < 115:
 		return g.transact()
 	case n < 119:

@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
@@ -55,9 +56,11 @@ func (g *generator) transact() []fsm.Command {
 	case n < 18 || t.state.Decided() && n < 25:
 		return []fsm.Command{&twophase.ResolveTxn{ID: id, Agent: agent, Reason: []string{"", "gone"}[min(1, g.rng.IntN(5))], Generation: generation}}
 	case n < 22 || t.state.Decided() && n < 60:
-		return []fsm.Command{&twophase.AcknowledgeTxn{
+		c := &twophase.AcknowledgeTxn{
 			ID: id, Agent: agent, Committed: (t.state == hawser.TxnCommitted) != (g.rng.IntN(15) == 0), Fence: g.fence(agent), Generation: generation,
-		}}
+		}
+		c.IfUnowned = c.Fence == 0 && g.model.level >= table.Level11 && g.rng.IntN(2) == 0
+		return []fsm.Command{c}
 	}
 	for range 9 { // try a few times to find a participant that may vote now
 		name := g.name()
@@ -71,7 +74,7 @@ func (g *generator) transact() []fsm.Command {
 	return g.voteTxn(t, p.agent, generation)
 }
 
-func (g *generator) beginTxn(generation uint64) fsm.Command {
+func (g *generator) beginTxn(generation uint64) *twophase.BeginTxn {
 	b := &twophase.BeginTxn{
 		ID: hawser.TxnID{Namespace: "default", ID: fmt.Sprintf("t%d", g.rng.IntN(20))}, Manual: g.rng.IntN(4) == 0,
 		Deadline: g.model.time + (g.rng.Int64N(40+400*g.rng.Int64N(2))-1)*1e6, Generation: generation,

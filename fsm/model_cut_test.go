@@ -201,6 +201,7 @@ func (m *model) rollBack(c *cut.RollbackCut, res table.Result) (hawser.Code, boo
 		}
 		m.force(id, true)
 		_, back.made[i] = m.copy(id, id, k.numbers[i], modelNumber{kind: hawser.RequestRollback, nonce: c.Request.Nonce})
+		a.cutVersion = back.made[i]
 	}
 	k.backs = append(k.backs, back)
 	m.made(res, back.made)

@@ -33,6 +33,9 @@ type model struct {
 	coordination modelCoordination
 	txns         map[hawser.TxnID]*modelTxn
 	logged       map[hawser.TxnID]*modelTxn // the removed transactions that a lookup finds
+	decisions    map[decisionKey]*modelTxn
+	// reserved counts the revisions that the current command uses up before the one of its changes.
+	reserved uint64
 	// time is the newest timestamp. states holds all states sent, and committed marks the states
 	// that transactions turned into versions. outcomes counts how often each outcome occurred.
 	time      int64
@@ -52,6 +55,8 @@ type modelAgent struct {
 	hasTimedOut bool
 
 	live, floor uint64
+	// cutVersion is the version that the latest rollback to a cut has created.
+	cutVersion uint64
 	// trash holds the agent's state before each delete that can be undone, oldest first.
 	trash []modelTrash
 	// Retention spares the versions up to spared until the time sparedUntil.
@@ -264,7 +269,8 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		case *claim.OpenLease, *claim.Acquire, *claim.EndClaim:
 			repeated = m.revision == before
 		}
-	case *twophase.BeginTxn, *twophase.VoteTxn, *twophase.DecideTxn, *twophase.AcknowledgeTxn, *twophase.ResolveTxn, *twophase.ForgetTxn, *twophase.SweepTxns:
+	case *twophase.BeginTxn, *twophase.VoteTxn, *twophase.DecideTxn, *twophase.AcknowledgeTxn, *twophase.ResolveTxn, *twophase.ForgetTxn,
+		*twophase.SweepTxns, *twophase.SettleTxn:
 		code, repeated = m.transact(c, res)
 	case *cut.MakeCut, *cut.RollbackCut, *cut.DeleteCut, *history.SaveAll:
 		code, repeated = m.several(c, res, states)

@@ -78,8 +78,9 @@ func (m *model) locked(id hawser.AgentID) bool {
 func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, repeated bool) {
 	m.t.Helper()
 	before := m.revision
+	m.reserved = 0
 	defer func() {
-		m.revision = min(m.revision, before+1)
+		m.revision = min(m.revision, before+m.reserved+1)
 		if repeated && uint64(res.Revision) != m.revision {
 			m.t.Fatalf("%T: a repeat at revision %d, expected %d", c, res.Revision, m.revision)
 		}
@@ -88,10 +89,18 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 	generation := uint64(0)
 	switch c := c.(type) {
 	case *twophase.BeginTxn:
-		if m.isUndone(c, res) {
-			return hawser.CodeTxnUndone, false
+		return m.begin(c, res)
+	case *twophase.SettleTxn:
+		if c.Begin != nil {
+			return m.settleNew(c, res)
 		}
-		return m.begin(c)
+		t := m.txns[c.ID]
+		if t == nil || t.attempt() != c.Attempt {
+			return hawser.CodeNotFound, false
+		}
+		code = m.settle(t, c, hawser.CodeOf(res.Err))
+		m.checkTxn(res.Txn, t)
+		return code, false
 	case *twophase.SweepTxns:
 		m.sweep(c, res)
 		return hawser.CodeOK, false
@@ -124,7 +133,10 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 		code = m.decide(t, c)
 	case *twophase.AcknowledgeTxn:
 		code = m.acknowledge(t, c.Agent, res, func() hawser.Code {
-			code := m.fence(c.Agent, c.Fence, false)
+			if c.IfUnowned && m.isBusy(c.Agent) {
+				return hawser.CodeBusy
+			}
+			code := m.fence(c.Agent, c.Fence, c.IfUnowned)
 			if code == hawser.CodeOK && t.participant(c.Agent) != nil && t.state.Decided() && c.Committed != (t.state == hawser.TxnCommitted) {
 				code = hawser.CodeRefused
 			}
@@ -156,37 +168,64 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 	return code, repeated
 }
 
-func (m *model) begin(c *twophase.BeginTxn) (code hawser.Code, repeated bool) {
-	if c.Generation != 0 && c.Generation != m.generation {
-		return hawser.CodeWrongGeneration, false
-	}
-	if t := m.txns[c.ID]; t != nil {
-		same := t.begin.Deadline == c.Deadline && t.begin.Manual == c.Manual && slices.EqualFunc(t.begin.Participants, c.Participants, func(a, b twophase.TxnTask) bool {
-			return a.Agent == b.Agent && bytes.Equal(a.Payload, b.Payload)
-		})
-		if !same {
-			return hawser.CodeRequestMismatch, false
-		}
-		m.expire(t)
-		return hawser.CodeOK, true
-	}
+func newModelTxn(c *twophase.BeginTxn) *modelTxn {
 	t := &modelTxn{begin: c, state: hawser.TxnPending}
-	if m.time >= c.Deadline {
-		return hawser.CodeRequestExpired, false
-	}
 	for _, task := range c.Participants {
-		if t.participant(task.Agent) != nil {
-			return hawser.CodeInvalid, false
-		}
 		t.participants = append(t.participants, modelParticipant{agent: task.Agent})
 	}
-	for _, p := range t.participants {
-		if r := m.resource(claimOf(p.agent)); m.agent(p.agent).live == 0 && len(r.holders)+len(r.queue) == 0 {
-			return hawser.CodeNotFound, false
+	return t
+}
+
+// screen returns the new transaction of a request, or else the request's answer.
+func (m *model) screen(c *twophase.BeginTxn, notes []twophase.Note, res table.Result) (_ *modelTxn, code hawser.Code, repeated bool) {
+	m.t.Helper()
+	live := m.txns[c.ID]
+	switch {
+	case c.Generation != 0 && c.Generation != m.generation:
+		return nil, hawser.CodeWrongGeneration, false
+	case m.isUndone(c, res):
+		return nil, hawser.CodeTxnUndone, false
+	case live != nil && isSameRequest(live.begin, c):
+		m.expire(live)
+		return nil, hawser.CodeOK, true
+	}
+	if code, isAnswered := m.answerLogged(c, hawser.CodeOf(res.Err)); isAnswered {
+		return nil, code, code == hawser.CodeOK
+	}
+	t := newModelTxn(c)
+	t.begunAt = m.time
+	if len(c.Arrival.Seen) > 0 {
+		t.begunAt = min(m.time, int64(c.Arrival.Attempt)*1e3)
+	}
+	switch {
+	case live != nil:
+		return nil, hawser.CodeRequestMismatch, false
+	case t.begunAt >= c.Deadline:
+		return nil, hawser.CodeRequestExpired, false
+	}
+	for i, p := range t.participants {
+		if t.participant(p.agent) != &t.participants[i] {
+			return nil, hawser.CodeInvalid, false
 		}
 	}
+	if m.abortSinceArrival(t, notes) {
+		m.checkTxn(res.Txn, t)
+		return nil, hawser.CodeOK, false
+	}
+	if slices.ContainsFunc(t.participants, func(p modelParticipant) bool { return m.agent(p.agent).live == 0 && !m.isBusy(p.agent) }) {
+		return nil, hawser.CodeNotFound, false
+	}
+	return t, hawser.CodeOK, false
+}
+
+func (m *model) begin(c *twophase.BeginTxn, res table.Result) (code hawser.Code, repeated bool) {
+	m.t.Helper()
+	t, code, repeated := m.screen(c, nil, res)
+	if t == nil {
+		return code, repeated
+	}
 	m.revision++
-	t.begun, t.begunAt = m.revision, m.time
+	t.begun = m.revision
 	for _, p := range t.participants {
 		if m.isGone(p.agent) {
 			t.foundDeleted = true
@@ -285,8 +324,15 @@ func (m *model) abortStalled(res table.Result) {
 	}
 }
 
+func (m *model) logDecision(t *modelTxn) {
+	if m.level >= table.Level7 {
+		m.decisions[decisionKey{t.begin.ID, t.state}] = t
+	}
+}
+
 func (m *model) abort(t *modelTxn) {
 	t.state = hawser.TxnAborted
+	m.logDecision(t)
 	for i := range t.participants {
 		p := &t.participants[i]
 		p.acknowledged = p.vote != hawser.VoteYes || p.quiet
@@ -298,6 +344,7 @@ func (m *model) abort(t *modelTxn) {
 
 func (m *model) commit(t *modelTxn, before uint64) {
 	t.state, t.decided = hawser.TxnCommitted, before+1
+	m.logDecision(t)
 	for i := range t.participants {
 		p := &t.participants[i]
 		p.acknowledged = p.quiet
