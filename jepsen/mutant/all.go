@@ -123,14 +123,36 @@ func All() []Mutant {
 		{
 			Name: "transfer-done-again", Defect: "a committed transaction is begun again when it is retried",
 			By:   []string{"bank"},
-			File: "fsm/twophase/begin.go", Change: []string{"\trec := b.newRecord(", "\tif used.commit != nil {\n\t\tused = uses{}\n\t}\n\trec := b.newRecord("},
+			File: "fsm/twophase/begin.go", Change: []string{"\tt.TxnRecord = b.newRecord(", "\tif used.commit != nil {\n\t\tused = uses{}\n\t}\n\tt.TxnRecord = b.newRecord("},
 			Faults: []string{"pause-leader"}, Workloads: []string{"bank"},
 		},
 		{
 			Name: "order-paid-again", Defect: "an id that must commit at most once commits again after its deadline",
 			By:   []string{"orders commit at most once"},
-			File: "fsm/twophase/begin.go", Change: []string{"\trec := b.newRecord(", "\tif used.live == nil {\n\t\tused.commit = nil\n\t}\n\trec := b.newRecord("},
+			File: "fsm/twophase/begin.go", Change: []string{"\tt.TxnRecord = b.newRecord(", "\tif used.live == nil {\n\t\tused.commit = nil\n\t}\n\tt.TxnRecord = b.newRecord("},
 			Faults: []string{"kill-client"}, Workloads: []string{"orders"},
+		},
+		{
+			Name: "memory-vote-base-unchecked", Defect: "a vote in memory counts although its agent has a newer version",
+			Test: "TestSettle_Model", Package: "fsm",
+			File: "fsm/twophase/memory_vote.go", Change: []string{"if a.Live == v.Base && hasHash {", "if hasHash {"},
+		},
+		{
+			Name: "memory-vote-fence-unchecked", Defect: "a vote in memory counts although its claim has ended",
+			Test: "TestSettle_Model", Package: "fsm",
+			File: "fsm/twophase/memory_vote.go", Change: []string{"IfUnowned: v.Fence == 0})\n", "IfUnowned: v.Fence == 0})\nif v.Fence != 0 {\nrefusal = nil\n}\n"},
+		},
+		{
+			Name: "memory-vote-passes-lock", Defect: "a vote in memory counts although its agent has a stored yes",
+			Test: "TestSettle_Model", Package: "fsm",
+			File: "fsm/twophase/memory_vote.go", Change: []string{"if a.Locked || a.Open > 0 {", "if a.Open > 0 {"},
+		},
+		{
+			Name: "settled-again", Defect: "a request that begins in the leader's memory ignores the earlier uses of its id",
+			Test: "TestSettle_Model", Package: "fsm",
+			File: "fsm/twophase/begin.go", Change: []string{
+				"\tt.TxnRecord = b.newRecord(", "\tif used.live == nil && len(b.Arrival.Seen) > 0 {\n\t\tused = uses{}\n\t}\n\tt.TxnRecord = b.newRecord(",
+			},
 		},
 		{
 			Name: "event-left-out", Defect: "a watch occasionally drops an event",
