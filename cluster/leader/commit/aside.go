@@ -62,11 +62,10 @@ func (s *scheduler) standsAside(p *part) bool {
 
 // mayAsk reports whether a vote for p could count now.
 func (s *scheduler) mayAsk(p *part) bool {
-	return !s.now.Before(p.notBefore) && (p.hasTurn() || !p.txn.storesVotes)
+	t := p.txn
+	hasTurn := t.begunRev != 0 && t.begunRev == p.line.status.Turn
+	return !s.now.Before(p.notBefore) && (hasTurn || !t.storesVotes)
 }
-
-// hasTurn reports whether the transaction of p is first in the agent's queue of records.
-func (p *part) hasTurn() bool { return p.txn.begunRev != 0 && p.txn.begunRev == p.line.status.Turn }
 
 // isLate reports whether the transaction waits for p, whose line has made no progress for timeout.
 func (s *scheduler) isLate(p *part, timeout time.Duration) bool {

@@ -80,7 +80,8 @@ func (s *scheduler) refuse(to voter, agent hawser.AgentID, err error) {
 // request may have opened this one. The process then notices the loss, and attaches again.
 func (s *scheduler) attach(v voter, agent hawser.AgentID, open []*hawserv1.OpenVote) {
 	l := s.lineOf(agent)
-	s.readStatus(l)
+	l.status = s.env.voterStatus(agent)
+	l.isStale = false
 	if l.status.Fence != v.fence {
 		l.isStale = true
 		s.refuse(v, agent, claimEnded())
@@ -136,7 +137,8 @@ func (s *scheduler) updateVoter(l *line) {
 		return
 	}
 	if l.isStale {
-		s.readStatus(l)
+		l.status = s.env.voterStatus(l.agent)
+		l.isStale = false
 	}
 	if l.owner.session != nil && l.owner.fence != l.status.Fence {
 		if l.needsReady || len(l.asks) > 0 {
@@ -146,19 +148,6 @@ func (s *scheduler) updateVoter(l *line) {
 	}
 	if l.owner.session == nil {
 		s.setVoter(l, voter{session: s.workerFor(l)})
-	}
-}
-
-// readStatus reads the status of a line. If the turn has changed, a transaction with stored votes may continue.
-func (s *scheduler) readStatus(l *line) {
-	turn := l.status.Turn
-	l.status = s.env.voterStatus(l.agent)
-	l.isStale = false
-	if l.status.Turn == turn {
-		return
-	}
-	if at := slices.IndexFunc(l.parts, (*part).hasTurn); at >= 0 && l.parts[at].txn.storesVotes {
-		s.unreviewed = append(s.unreviewed, l.parts[at].txn)
 	}
 }
 
