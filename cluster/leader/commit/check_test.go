@@ -91,7 +91,8 @@ func (w *world) checkScheduler() {
 
 func (w *world) checkPart(p *part) {
 	l := p.line
-	needsVote := !p.txn.isDecided && !p.isStored
+	isShed := slices.ContainsFunc(p.txn.parts, func(q part) bool { return q.failure == reasonOverloaded })
+	needsVote := !p.txn.isDecided && !p.isStored && !isShed
 	switch {
 	case w.leader.lines[l.agent] != l:
 		w.failf("transaction %s has a removed line of %s", p.txn.id, l.agent)

@@ -30,7 +30,7 @@ type exploration struct {
 func TestScheduler_AllInterleavings(t *testing.T) {
 	testutil.Medium(t)
 	testutil.SkipUnderRace(t)
-	exploreAll(t, 1, []exploration{
+	exploreAll(t, 40_000, []exploration{
 		{agents: "ooo", transfers: "ab bc ca", balance: 1},
 		{agents: "oso", transfers: "ab ac ba", balance: 1},
 		{agents: "oxo", transfers: "abc ca", balance: 2},
@@ -46,7 +46,7 @@ func TestScheduler_AllInterleavings(t *testing.T) {
 func TestScheduler_MoreInterleavings(t *testing.T) {
 	testutil.Long(t)
 	testutil.SkipUnderRace(t)
-	exploreAll(t, 1, []exploration{
+	exploreAll(t, 100_000, []exploration{
 		{agents: "oo", transfers: "ab ab", balance: 1, faults: 1},
 		{agents: "os", transfers: "ab ba", balance: 1, faults: 1},
 		{agents: "oo", transfers: "ab! ba", balance: 1, faults: 1},

@@ -113,25 +113,33 @@ func TestScheduler_SlowAgentsMeet(t *testing.T) {
 	w.wantDecisions(t, strings.Repeat("c", 29))
 }
 
-// Claim: the scheduler refuses a transaction that would time out in a line, and accepts one with enough time.
+// Claim: the scheduler refuses a transaction that would time out in a line. If no time is left for a retry, it
+// accepts the transaction without giving it a place.
 func TestScheduler_Admission(t *testing.T) {
-	w := newWorld(newShape("oo", strings.Repeat("ab ", 30), 30), nil)
-	w.processes[1].prepareTime = 400 * time.Millisecond
-	for i := range 29 {
-		w.begin(i)
-	}
-	w.runFor(t, 4*time.Second, doBegin)
-	arrive := func(timeout time.Duration) (err error) {
+	for timeout, want := range map[time.Duration]struct {
+		code   hawser.Code
+		places int
+	}{
+		20 * time.Second: {hawser.CodeOK, 1},
+		3 * time.Second:  {hawser.CodeOverloaded, 0},
+		time.Second:      {hawser.CodeOK, 0},
+	} {
+		w := newWorld(newShape("oo", strings.Repeat("ab ", 30), 30), nil)
+		w.processes[1].prepareTime = 400 * time.Millisecond
+		for i := range 29 {
+			w.begin(i)
+		}
+		w.runFor(t, 4*time.Second, doBegin)
+		l := w.leader.lines[agentID(1)]
+		waiting := len(l.parts)
 		b := w.request(29)
 		b.Deadline = w.now.Add(timeout).UnixNano()
+		var err error
 		w.update(func(s *scheduler) { _, _, err = s.arrive(b) })
-		return err
-	}
-	if err := arrive(3 * time.Second); hawser.CodeOf(err) != hawser.CodeOverloaded {
-		t.Errorf("with 3 s for about 20 votes of 400 ms: got %v, want an overload", err)
-	}
-	if err := arrive(20 * time.Second); err != nil {
-		t.Errorf("with 20 s: %v", err)
+		if places := len(l.parts) - waiting; hawser.CodeOf(err) != want.code || places != want.places {
+			t.Errorf("with %s behind %d votes of 400 ms: got %v and %d places, want %+v", timeout, waiting, err, places, want)
+		}
+		w.runExcept(t, doBegin)
 	}
 }
 
