@@ -25,15 +25,15 @@ func TestSettle_Model(t *testing.T) {
 	g := newGenerator(t, rand.New(rand.NewPCG(testutil.Seed(t), 0)))
 	g.newer, g.restores = true, true
 	wanted := []string{
-		"committed without a record", "aborted without a record", "repeated from the log", "ended since its arrival",
+		"COMMITTED without a record", "ABORTED without a record", "repeated from the log", "ended since its arrival",
 		"decided by both forms of votes", "stored by the leader",
 	}
 	for _, code := range []hawser.Code{hawser.CodeBusy, hawser.CodeFenced, hawser.CodeTxnLocked, hawser.CodeConflict} {
 		wanted = append(wanted, "vote in memory: "+code.String())
 	}
 	isRare := func(outcome string) bool { return g.model.outcomes[outcome] < 3 }
-	for n := 0; n < 1500 || slices.ContainsFunc(wanted, isRare); n++ {
-		if n == 30_000 {
+	for n := 0; n < 1000 || slices.ContainsFunc(wanted, isRare); n++ {
+		if n == 10_000 {
 			t.Fatalf("the test has produced only %v, want %q", g.model.outcomes, wanted)
 		}
 		next := g.commands
@@ -60,9 +60,15 @@ func (g *generator) settle() []fsm.Command {
 	if id := g.name(); g.model.resource(claimOf(id)).live() == nil && g.rng.IntN(2) == 0 {
 		return g.claim(id)
 	}
+	if commands := g.unblock(); commands != nil && g.rng.IntN(4) > 0 {
+		return commands
+	}
 	all := slices.DeleteFunc(g.model.sortedTxns(), func(t *modelTxn) bool { return t.state != hawser.TxnPending && g.rng.IntN(8) > 0 })
 	if len(all) > 0 && g.rng.IntN(3) == 0 {
-		t := pick(g.rng, all...)
+		t := pick(g.rng, all[0], pick(g.rng, all...))
+		if len(t.participants) > 1 && t.missingVotes() == len(t.participants) && g.rng.IntN(2) == 0 {
+			return g.voteTxn(t, t.participants[0].agent, 0)
+		}
 		return g.addVotes(&twophase.SettleTxn{ID: t.begin.ID, Attempt: t.attempt() + g.rng.Uint64N(30)/29}, t)
 	}
 	for len(g.arrived) < 6 {
@@ -73,10 +79,31 @@ func (g *generator) settle() []fsm.Command {
 	if g.rng.IntN(4) > 0 {
 		g.arrived = slices.Delete(g.arrived, at, at+1)
 	}
-	if g.rng.IntN(8) == 0 {
+	if g.rng.IntN(12) == 0 {
 		return []fsm.Command{b}
 	}
 	return g.addVotes(&twophase.SettleTxn{Begin: b}, newModelTxn(b))
+}
+
+// unblock returns a command that decides a prepared transaction or acknowledges a decision, or nil. Most votes in
+// memory would otherwise be refused.
+func (g *generator) unblock() []fsm.Command {
+	for _, t := range g.model.sortedTxns() {
+		if t.state == hawser.TxnPrepared {
+			return []fsm.Command{&twophase.DecideTxn{ID: t.begin.ID, Commit: true}}
+		}
+		for _, p := range t.participants {
+			if !t.state.Decided() || p.acknowledged {
+				continue
+			}
+			c := &twophase.AcknowledgeTxn{ID: t.begin.ID, Agent: p.agent, Committed: t.state == hawser.TxnCommitted, Fence: g.fence(p.agent)}
+			c.IfUnowned = c.Fence == 0
+			if !c.IfUnowned || !g.model.isBusy(p.agent) {
+				return []fsm.Command{c}
+			}
+		}
+	}
+	return nil
 }
 
 // claim returns the commands that usually give an agent an owner.
