@@ -21,6 +21,7 @@ import (
 // have no unfinished stored vote, and a request commits at most once. Method: as in TestMachine_Model, with more
 // commands of the leader.
 func TestSettle_Model(t *testing.T) {
+	testutil.Medium(t)
 	testutil.SkipUnderRace(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(testutil.Seed(t), 0)))
 	g.newer, g.restores = true, true
