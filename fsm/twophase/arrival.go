@@ -32,7 +32,17 @@ func (a *Arrival) Fields(f *table.Fields) {
 	for i := range table.Items(f, 1, &a.Seen) {
 		f.Uint(&a.Seen[i])
 	}
-	f.Check(a.Attempt != 0 && a.Attempt < 1<<53)
+	f.Check(!a.isZero() && a.Attempt < 1<<53)
+}
+
+func (a *Arrival) isZero() bool { return a.Attempt == 0 && a.InMemory == 0 && len(a.Seen) == 0 }
+
+// isValid reports whether a is zero, or has an attempt and fits the number of participants.
+func (a *Arrival) isValid(participants int) bool {
+	if a.Attempt == 0 {
+		return a.isZero()
+	}
+	return len(a.Seen) == 0 || len(a.Seen) == participants
 }
 
 // begunAt returns the time at which a transaction begins whose first command has the time now.

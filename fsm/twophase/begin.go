@@ -50,7 +50,7 @@ type TxnTask struct {
 func (b *BeginTxn) Fields(f *table.Fields) {
 	f.Txn(&b.ID)
 	hasStep := b.Step != nil
-	hasArrival := b.Arrival.Attempt != 0
+	hasArrival := !b.Arrival.isZero()
 	table.Flags(f, &b.Manual, &b.Once, &b.Deduplicate, &hasStep, &hasArrival)
 	if hasArrival {
 		b.Arrival.Fields(f)
@@ -71,7 +71,7 @@ func (b *BeginTxn) Fields(f *table.Fields) {
 
 // FieldLevel returns the feature level of the newest field that is set.
 func (b *BeginTxn) FieldLevel() uint32 {
-	if b.Deduplicate || b.Step != nil || b.Arrival.Attempt != 0 {
+	if b.Deduplicate || b.Step != nil || !b.Arrival.isZero() {
 		return table.Level11
 	}
 	return level7If(b.Once)
@@ -90,7 +90,7 @@ func (b *BeginTxn) check() error {
 	if !validTxn(b.ID) {
 		return table.Invalid(opBegin, "invalid transaction id")
 	}
-	if n := len(b.Arrival.Seen); n != 0 && n != len(b.Participants) {
+	if !b.Arrival.isValid(len(b.Participants)) {
 		return hawser.Errorf(hawser.CodeInvalid, opBegin, b.ID.String(), "invalid arrival")
 	}
 	if s := b.Step; s != nil {
