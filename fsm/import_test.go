@@ -175,6 +175,8 @@ func TestImport_MatchesExport(t *testing.T) {
 		}
 		g.model.coordination = modelCoordination{term: info.LeaderTerm} // archives hold no coordination state
 		clear(g.model.txns)
+		clear(g.model.decisions)
+		g.arrived = nil
 		g.model.cuts = nil // an export of only the agents contains no cuts
 		for _, a := range g.model.agents {
 			for _, n := range a.numbers {

@@ -160,6 +160,9 @@ func TestReleased_Commands(t *testing.T) {
 				v = filled(v).FieldByIndex(f.Index)
 			}
 			filled(v)
+			if v.Kind() == reflect.Struct && v.NumField() > 0 && v.Field(0).CanSet() { // a struct is set only if a field is
+				filled(v.Field(0))
+			}
 			line += " " + releasedPackages.Replace(inFSM.ReplaceAllString(v.Type().String(), "fsm."))
 			lines, examples[line] = append(lines, line), c
 		})

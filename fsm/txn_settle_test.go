@@ -155,6 +155,7 @@ func TestSettle_RefusesInvalidCommands(t *testing.T) {
 		"a doubled vote":       func(c *twophase.SettleTxn) { c.Votes = append(c.Votes, c.Votes[1]) },
 		"no such participant":  func(c *twophase.SettleTxn) { c.Votes[1].Participant = 2 },
 		"no arrival":           func(c *twophase.SettleTxn) { c.Begin.Arrival = twophase.Arrival{} },
+		"no attempt":           func(c *twophase.SettleTxn) { c.Begin.Arrival.Attempt = 0 },
 		"a manual transaction": func(c *twophase.SettleTxn) { c.Begin.Manual = true },
 	} {
 		runSettle(t, name, func(s settleTester) {
