@@ -14,10 +14,10 @@ import (
 // NoFunds is the only reason with which an account refuses a transfer.
 const NoFunds = "no funds"
 
-// Books checks an external ledger that the participants' callbacks keep (G5):
-//   - The ledger has booked each committed transfer once for each of its accounts, and no other transfer.
+// Books checks an external ledger that the callbacks of the accounts with stored votes keep (G5):
+//   - The ledger has booked each committed transfer once for each of those accounts, and no other transfer.
 //   - An account that voted yes in an aborted transfer has freed its hold.
-//   - The final balance of each account is opening plus its bookings.
+//   - The final balance of each account is opening plus its bookings, or plus its commits if it votes in memory.
 //   - Clients consider every abort transient, unless an account has refused the transfer.
 //
 // The verdict's note counts the aborts by their cause.
@@ -25,17 +25,18 @@ func Books(ops []history.Op, final Final, opening int) Verdict {
 	v := Verdict{Name: "the books are exact"}
 	l := replayLedger(ops)
 	committed := committedTxns(final)
+	inMemory := changesInMemory(ops, committed)
 	causes := map[string]int{}
 	for _, op := range ops {
 		switch op.Kind { //nolint:exhaustive // replayLedger handles the callbacks' requests
 		case history.Balance:
 			v.Checked++
-			if want := opening + l.changes[op.Agent]; op.Sum != want {
+			if want := opening + l.changes[op.Agent] + inMemory[op.Agent]; op.Sum != want {
 				v.add("%s has the balance %d, but the ledger has %d", op.Agent, op.Sum, want)
 			}
 		case history.Transfer:
 			v.Checked++
-			v.checkBooked(l, op, committed[op.Value])
+			v.checkBooked(l, op, committed[op.Value], inMemory)
 			if op.Reason != "" {
 				causes[op.Key]++
 				v.checkAborted(l, op)
@@ -64,10 +65,27 @@ func committedTxns(final Final) map[string]bool {
 	return committed
 }
 
-func (v *Verdict) checkBooked(l *externalLedger, transfer history.Op, isCommitted bool) {
+// changesInMemory sums the committed changes of each account that has voted in memory.
+func changesInMemory(ops []history.Op, committed map[string]bool) map[string]int {
+	type share struct{ txn, account string }
+	isAdded := map[share]bool{}
+	changes := map[string]int{}
+	for _, op := range ops {
+		s := share{op.Value, op.Agent}
+		if op.Kind == history.Vote && op.InMemory && committed[op.Value] && !isAdded[s] {
+			isAdded[s] = true
+			changes[op.Agent] += op.Sum
+		}
+	}
+	return changes
+}
+
+func (v *Verdict) checkBooked(l *externalLedger, transfer history.Op, isCommitted bool, inMemory map[string]int) {
 	var want []string
-	if isCommitted {
-		want = slices.Sorted(slices.Values(transfer.Agents))
+	for _, account := range slices.Sorted(slices.Values(transfer.Agents)) {
+		if _, votesInMemory := inMemory[account]; isCommitted && !votesInMemory {
+			want = append(want, account)
+		}
 	}
 	if got := slices.Sorted(slices.Values(l.booked[transfer.Value])); !slices.Equal(got, want) {
 		v.add("the ledger has booked the accounts %v, expected %v: %s", got, want, describe(transfer))

@@ -21,6 +21,7 @@ func TestBooks(t *testing.T) {
 	freeA, freeB := request(history.Free, "a", "a", 0, 0), request(history.Free, "b", "b", 2, 0)
 	lateFreeB := request(history.Free, "b", "b", 1, 0)
 	sharedHoldB, sharedFreeB := request(history.Hold, "a", "b", 2, 3), request(history.Free, "a", "b", 2, 0)
+	voteA := history.Op{Kind: history.Vote, Value: "t", Agent: "a", Sum: -3, InMemory: true}
 	balance := func(sum int) history.Op { return history.Op{Kind: history.Balance, Agent: "a", Sum: sum} }
 	commit := history.Op{Kind: history.Transfer, Value: "t", Agents: []string{"a", "b"}, Outcome: history.OK}
 	abort := func(cause string, refused bool) history.Op {
@@ -41,6 +42,10 @@ func TestBooks(t *testing.T) {
 		"a Commit after an abort":    {[]history.Op{abort("busy", false), holdA, bookA}, "accounts [a], expected []"},
 		"a missing Rollback":         {[]history.Op{abort("busy", false), holdA}, "still has the hold of a"},
 		"a wrong balance":            {[]history.Op{commit, holdA, holdB, bookA, bookB, balance(10)}, "the ledger has 7"},
+		"two votes in memory":        {[]history.Op{commit, voteA, voteA, holdB, bookB, balance(7)}, ""},
+		"a withdrawn vote":           {[]history.Op{abort("busy", false), voteA, balance(10)}, ""},
+		"a vote that counted twice":  {[]history.Op{commit, voteA, voteA, holdB, bookB, balance(4)}, "the ledger has 7"},
+		"no Commit beside memory":    {[]history.Op{commit, voteA, holdB}, "accounts [], expected [b]"},
 		"a busy account as refusal":  {[]history.Op{abort("busy", true)}, "for a refusal"},
 	} {
 		final := Final{"n1": {}}

@@ -105,8 +105,7 @@ func (g *graph) write(v *Verdict, transfers map[string]history.Op, read map[stag
 			if before, ok := g.writer(agent, uint64(i)); ok {
 				g.addEdge(before, event, "is overwritten in "+agent+" by")
 			}
-			sha := made.Value[strings.LastIndexByte(made.Value, ' ')+1:]
-			if number, ok := read[staged{made.Txn, agent, sha}]; ok {
+			if number, ok := read[staged{made.Txn, agent, made.hash()}]; ok {
 				g.reads(event, agent, number)
 			} else {
 				v.add("no transaction staged version %d of %s, %+v, for: %s", i+1, agent, made, describe(g.events[event]))

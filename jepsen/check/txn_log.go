@@ -51,7 +51,7 @@ func (v *Verdict) checkEntries(l Ledger) {
 			v.add("%s: an entry is out of order: %s", l.Source, summarizeEntry(t))
 		}
 		if t.Attempt != 0 {
-			since = min(since, hawser.Revision(t.Attempt))
+			since = min(since, hawser.Revision(t.Attempt), t.Revision) // from level 11 on, an attempt is no revision
 		}
 		for _, part := range t.Participants {
 			if t.State == hawser.TxnAborted && part.Version == 0 {
@@ -77,15 +77,19 @@ func (v *Verdict) checkEntries(l Ledger) {
 
 // checkDecisions compares a log with the decisions that clients received.
 func (v *Verdict) checkDecisions(l Ledger, ops []history.Op) {
-	attempts := map[uint64]hawser.TxnInfo{}
+	type key struct {
+		id      string
+		attempt uint64
+	}
+	attempts := map[key]hawser.TxnInfo{}
 	for _, t := range l.Log {
-		attempts[t.Attempt] = t
+		attempts[key{t.ID.ID, t.Attempt}] = t
 	}
 	for _, op := range ops {
 		if op.Number == 0 {
 			continue
 		}
-		t := attempts[op.Number]
+		t := attempts[key{op.Value, op.Number}]
 		hasOutcome := (t.State == hawser.TxnCommitted) == (op.Outcome == history.OK)
 		if t.ID.ID != op.Value || uint64(t.Revision) != op.Revision || t.Once != op.Once || !hasOutcome {
 			v.add("%s lacks a decision: %s", l.Source, describe(op))

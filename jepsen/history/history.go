@@ -63,15 +63,17 @@ const (
 	Own Kind = "own"
 	// Transfer moves money between the accounts listed in Agents. Numbers lists the versions that
 	// it created. Value is the transaction ID, which retries share. A failed transfer was either
-	// aborted, with a Reason, or never begun. After an abort, Key is the cause, and Values lists the
-	// accounts that voted yes.
+	// aborted, with a Reason, or never begun. After an abort, Key is the cause, To is the account that
+	// voted no, and Values lists the accounts that voted yes.
 	Transfer Kind = "transfer"
 	// Order is one call that pays the amount Sum under the transaction ID Value. If the call received a
 	// decision, Revision is that decision's revision, and Number its attempt. Reason is the error's reason.
 	Order Kind = "order"
-	// Vote is a yes vote by the owner of Agent in the transaction Value. The owner read version
-	// Number, and staged a state whose SHA-256 is Key.
+	// Vote is a call of Prepare for Agent, with the change Sum of the transaction Value. It got version Number,
+	// whose SHA-256 is Base. A yes staged a state whose SHA-256 is Key, and a no has the outcome Failed.
 	Vote Kind = "vote"
+	// Lookup reads the transaction Value. Reason is its state, or "" if it was not found.
+	Lookup Kind = "lookup"
 	// Hold is a call of Prepare that reserves the change Sum of the account To under Key in an external
 	// ledger. Value is the transaction ID, and Epoch is the epoch of the account's claim.
 	Hold Kind = "hold"
@@ -244,6 +246,11 @@ type Op struct {
 	Repeated bool `json:"repeated,omitempty"`
 	// Refused is true if a transaction was aborted, and the client does not consider that transient.
 	Refused bool `json:"refused,omitempty"`
+	// Attempt is the attempt of a transaction. Base is the SHA-256 of the state on which a vote rests.
+	// InMemory is true if the voter has not asked for a stored vote.
+	Attempt  uint64 `json:"attempt,omitempty"`
+	Base     string `json:"base,omitempty"`
+	InMemory bool   `json:"in_memory,omitempty"`
 	// Effect is the ID of an effect. If a save records the effect's result, the result is
 	// Values[0]. Key is the key with which the effect ran, or "" if it did not run.
 	Effect string `json:"effect,omitempty"`

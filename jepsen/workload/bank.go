@@ -5,7 +5,6 @@ package workload
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,38 +16,53 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
 // Bank is a workload that moves money between agents with two-phase commit. Of every three clients,
 // one owns accounts, one starts transfers, and one sums the balances. A second client retries every
-// transfer with an unknown outcome, and some others, under the same ID.
+// transfer with an unknown outcome, and some others, under the same ID. It also looks transfers up. The
+// owners of an account alternate between stored votes and votes in memory.
 type Bank struct {
 	recorder *history.Recorder
 	site     Site
 	name     string
+	// groups lists the prefixes below name over which the accounts are spread. It may be empty.
+	groups []string
 }
 
 const (
 	accounts     = 6
 	money        = 100 // the initial balance of each account
 	transferTime = 3 * time.Second
+	// saleSize is the number of simultaneous transfers at a shared account.
+	saleSize = 6
+	// maxLookups limits the lookups of a transfer in flight, and lookupGap the pause before each.
+	maxLookups, lookupGap = 6, 8 * time.Millisecond
 )
 
 // aborted is the Reason of an aborted transfer.
 const aborted = "aborted"
 
-// balance is the state of an account. Txn is the transfer that wrote it, and Read is the version
-// that the owner read for that transfer.
+// balance is the state of an account. Txn and Attempt name its last transfer, and Read is the version
+// that the owner read for that transfer. Steps counts the other writes.
 type balance struct {
 	Account int
 	Balance int
 	Txn     string `json:",omitempty"`
+	Attempt uint64 `json:",omitempty"`
 	Read    uint64 `json:",omitempty"`
+	Steps   int    `json:",omitempty"`
 }
 
-func (b *Bank) account(i int) string { return nameIn(b, i) }
+func (b *Bank) account(i int) string {
+	if len(b.groups) == 0 {
+		return nameIn(b, i)
+	}
+	return fmt.Sprintf("%s/%s/%d", b.name, b.groups[i%len(b.groups)], i)
+}
 
 // Name implements Workload.
 func (b *Bank) Name() string { return b.name }
@@ -67,12 +81,17 @@ func (b *Bank) Prepare(ctx context.Context, conn *client.Client) error {
 func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	switch id % 3 {
 	case 1:
-		b.own(ctx, id, conn)
+		b.own(ctx, id, conn, rng)
 	case 2:
 		other := b.secondClient(ctx, id, conn)
 		defer func() { _ = other.Close() }()
 		for ctx.Err() == nil {
-			b.transfer(ctx, id, conn, other, rng.IntN(accounts), rng)
+			if rng.IntN(8) == 0 {
+				b.sell(ctx, id, conn, other, rng)
+				continue
+			}
+			from := rng.IntN(accounts)
+			b.transfer(ctx, id, conn, other, from, otherThan(from, rng), rng)
 			pause(ctx, rng, 50*time.Millisecond)
 		}
 	default:
@@ -83,70 +102,31 @@ func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 	}
 }
 
-// own tries to claim every account, and votes in the transactions of the accounts that it has
-// claimed.
-func (b *Bank) own(ctx context.Context, id int, conn *client.Client) {
-	var owners sync.WaitGroup
-	for i := range accounts {
-		owners.Go(func() {
-			for ctx.Err() == nil {
-				b.serve(ctx, id, conn.Agent(b.account(i)))
-			}
-		})
-	}
-	owners.Wait()
+// otherThan returns another account.
+func otherThan(account int, rng *rand.Rand) int {
+	return (account + 1 + rng.IntN(accounts-1)) % accounts
 }
 
-// serve owns an account until the claim is lost.
-func (b *Bank) serve(ctx context.Context, id int, a *client.Agent) {
-	own, err := a.Claim(ctx, client.TTL(time.Second))
-	if err != nil {
-		return
-	}
-	_ = own.Participate(ctx, client.Participant{Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
-		head, err := a.Restore(ctx)
-		if err != nil {
-			return nil, err
+// sell starts several transfers from and to one account at once, so that its votes rest on each other.
+func (b *Bank) sell(ctx context.Context, id int, conn, other *client.Client, rng *rand.Rand) {
+	seller := rng.IntN(accounts)
+	var buyers sync.WaitGroup
+	for range saleSize {
+		from, to := otherThan(seller, rng), seller
+		if rng.IntN(3) == 0 { // a refund, which the seller may be unable to pay
+			from, to = to, from
 		}
-		var now balance
-		if err := json.Unmarshal(head.State, &now); err != nil {
-			return nil, err
-		}
-		return b.stage(id, &now, head.Version.Number, req)
-	}})
-	_ = release(ctx, own) // on failure, the claim expires with its TTL
-}
-
-// stage applies a transfer to now, the state of the version read. It records the vote, and returns the
-// encoded state.
-func (b *Bank) stage(id int, now *balance, read uint64, req client.TxnRequest) ([]byte, error) {
-	var change int
-	if err := json.Unmarshal(req.Payload, &change); err != nil {
-		return nil, client.VoteNo(err.Error())
+		own := childRNG(rng)
+		buyers.Go(func() { b.transfer(ctx, id, conn, other, from, to, own) })
 	}
-	return b.stageChange(id, now, read, req.ID, change)
-}
-
-// stageChange is like [Bank.stage], for a decoded payload.
-func (b *Bank) stageChange(id int, now *balance, read uint64, txn hawser.TxnID, change int) ([]byte, error) {
-	now.Balance += change
-	if now.Balance < 0 {
-		return nil, client.VoteNo(check.NoFunds)
-	}
-	now.Txn, now.Read = txn.ID, read
-	next, err := json.Marshal(now)
-	b.recorder.Record(history.Op{
-		Client: id, Kind: history.Vote, Agent: b.account(now.Account), Value: now.Txn, Number: now.Read,
-		Key: hawser.Hash(sha256.Sum256(next)).String(), Outcome: history.OK,
-	})
-	return next, err
+	buyers.Wait()
+	pause(ctx, rng, saleSize*50*time.Millisecond)
 }
 
 // transfer starts a transfer. It fixes the deadline first, so that any client can retry the same
 // transaction.
-func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client, from int, rng *rand.Rand) {
+func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client, from, to int, rng *rand.Rand) {
 	amount := 1 + rng.IntN(50)
-	to := (from + 1 + rng.IntN(accounts-1)) % accounts
 	timeout, again := 2*transferTime, rng.IntN(4) == 0
 	if rng.IntN(3) == 0 {
 		timeout = time.Duration(rng.Int64N(int64(50 * time.Millisecond)))
@@ -160,10 +140,46 @@ func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client,
 	txn := client.Txn{ID: hawser.NewTxnID(conn.Namespace()).ID, Deadline: now.Add(transferTime), Participants: []client.TxnTask{
 		{Agent: b.account(from), Payload: fmt.Append(nil, -amount)}, {Agent: b.account(to), Payload: fmt.Append(nil, amount)},
 	}}
+	var observer sync.WaitGroup
+	defer observer.Wait()
+	if rng.IntN(4) == 0 {
+		own := childRNG(rng)
+		observer.Go(func() { b.observe(ctx, id, other, txn.ID, own) })
+	}
 	op := b.transact(ctx, id, conn, txn, timeout, false)
+	if op.Outcome == history.Unknown && rng.IntN(2) == 0 {
+		b.lookUp(ctx, id, other, txn.ID)
+	}
 	if op.Outcome == history.Unknown || again {
 		b.transact(ctx, id, other, txn, 2*transferTime, true)
 	}
+}
+
+// observe looks up a transfer in flight, until that is decided or the lookups are used up.
+func (b *Bank) observe(ctx context.Context, id int, conn *client.Client, txn string, rng *rand.Rand) {
+	for range maxLookups {
+		if !async.Sleep(ctx, time.Duration(rng.Int64N(int64(lookupGap)))) || b.lookUp(ctx, id, conn, txn) {
+			return
+		}
+	}
+}
+
+// lookUp reads a transfer, records the result, and reports whether the transfer is decided.
+func (b *Bank) lookUp(ctx context.Context, id int, conn *client.Client, txn string) (isDecided bool) {
+	record(ctx, b.recorder, history.Op{Client: id, Kind: history.Lookup, Agent: b.name + "/", Value: txn}, func(ctx context.Context, op *history.Op) error {
+		info, err := conn.Txn(ctx, txn)
+		if errors.Is(err, hawser.ErrNotFound) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		op.Reason = info.State.String()
+		op.Attempt = info.Attempt
+		isDecided = info.State.Decided()
+		return nil
+	})
+	return isDecided
 }
 
 // transact starts a transfer or retries an earlier one, and records the result. For a retry it does
@@ -214,6 +230,7 @@ func recordAbort(op *history.Op, abort *hawser.TxnAbortedError) {
 		}
 		if p.Vote == hawser.VoteNo {
 			op.Key = p.Reason
+			op.To = p.Agent.Name
 		}
 	}
 }
@@ -277,5 +294,5 @@ func (b *Bank) count(ctx context.Context, id int, conn *client.Client) {
 
 // Check implements Workload.
 func (*Bank) Check(ops []history.Op, final check.Final) []check.Verdict {
-	return []check.Verdict{check.Bank(ops, final, accounts*money), check.Serializable(ops, final)}
+	return []check.Verdict{check.Bank(ops, final, accounts*money), check.Serializable(ops, final), check.Votes(ops, final)}
 }

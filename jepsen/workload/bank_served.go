@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// ServedBank is [Bank] with accounts that sleep under [agent.Serve]. Transfers wake the accounts for their
-// votes, and each account also pays from the steps of its timer.
+// ServedBank is [Bank] with accounts that sleep under [agent.Serve]. A worker with Commit claims an account
+// for its vote, and the others vote in memory without a claim. Each account also pays from the steps of its timer.
 type ServedBank struct{ Bank }
 
 // ServedBankName is the name of the workload [ServedBank].
@@ -43,7 +43,8 @@ func (b *ServedBank) Run(ctx context.Context, id int, conn *client.Client, rng *
 		return
 	}
 	pay := func(ctx context.Context, t *agent.Turn[balance]) error {
-		b.transfer(ctx, id, conn, conn, t.State.Account, rand.New(rand.NewPCG(rand.Uint64(), 1)))
+		own := rand.New(rand.NewPCG(rand.Uint64(), 1))
+		b.transfer(ctx, id, conn, conn, t.State.Account, otherThan(t.State.Account, own), own)
 		t.SleepFor(rand.N(5 * time.Second))
 		return nil
 	}
@@ -53,7 +54,7 @@ func (b *ServedBank) Run(ctx context.Context, id int, conn *client.Client, rng *
 		case 0:
 			s.Config.Participant.Prepare, lifetime = nil, time.Second
 		case 1, 2:
-			s.Config.Participant.Commit = commitUnreliably
+			s.Config.Participant = agent.Participant[balance]{Prepare: teller{bank: &b.Bank, id: id}.prepare, Commit: commitUnreliably}
 		}
 		serving, cancel := context.WithTimeout(ctx, time.Duration(rng.Int64N(int64(lifetime))))
 		_ = agent.Serve(serving, conn, s, pay) // Finish reports permanent errors
@@ -70,10 +71,7 @@ func commitUnreliably(context.Context, hawser.TxnID, uint64) error {
 
 func (b *ServedBank) service(id, concurrency int) agent.Service[balance] {
 	cfg := agent.Config[balance]{TTL: 2 * time.Second, Grace: 50 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
-	cfg.Participant.Prepare = func(_ context.Context, now *balance, req client.TxnRequest) (*balance, error) {
-		_, err := b.stage(id, now, req.Head, req)
-		return now, err
-	}
+	cfg.Participant.Prepare = teller{bank: &b.Bank, id: id, inMemory: true}.prepare
 	return agent.Service[balance]{Prefix: b.name, Concurrency: concurrency, Config: cfg}
 }
 

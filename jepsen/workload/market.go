@@ -19,20 +19,23 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Market is a bank of served accounts that are busy, quarantined or deleted. One hot account takes part in
-// every transfer, and the callbacks mirror each transfer in an external ledger. Every client runs a
-// worker. Half of the clients also start transfers, and the others act as operators.
+// Market is a bank of served accounts that are busy, quarantined or deleted. One of two hot accounts takes
+// part in every transfer. The accounts with even numbers store their votes, and their callbacks mirror each transfer
+// in an external ledger. The others vote in memory. Every client runs a worker for each group.
+// Half of the clients also start transfers, and the others act as operators.
 type Market struct{ Bank }
 
 // MarketName is the name of the workload [Market].
 const MarketName = "market"
 
 const (
-	// hotAccount gets or refunds the fee of every transfer.
-	hotAccount = 0
-	// slowVote is the time that Prepare takes for the hot account and for a guest.
+	// storedGroup and memoryGroup are the prefixes of the accounts with even and odd numbers.
+	storedGroup, memoryGroup = "stored", "memory"
+	// hotAccounts is the number of accounts that get or refund fees. They have the first numbers.
+	hotAccounts = 2
+	// slowVote is the time that Prepare takes for a hot account and for a guest.
 	slowVote = 100 * time.Millisecond
-	// A rush starts rushSize transfers with the timeout rushTime, faster than the hot account votes.
+	// A rush starts rushSize transfers with the timeout rushTime, faster than a hot account votes.
 	rushSize, rushTime, rushGap = 24, time.Second, 25 * time.Millisecond
 	// longTransferTime exceeds the ten seconds within which a quarantine aborts every transaction.
 	longTransferTime = 12 * time.Second
@@ -49,8 +52,8 @@ type entry struct {
 
 // deal describes a transfer.
 type deal struct {
-	from, to int
-	timeout  time.Duration
+	from, to, hot int
+	timeout       time.Duration
 	// hasOutage makes the ledger fail for the payee, for the first ledgerOutage of the timeout.
 	hasOutage bool
 }
@@ -74,6 +77,8 @@ func (m *Market) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 		switch choice := rng.IntN(8); {
 		case isOperator && choice < 2:
 			m.quarantine(ctx, id, conn, rng)
+		case isOperator && choice < 4:
+			m.audit(ctx, id, conn, rng)
 		case isOperator:
 			m.deleteGuest(ctx, id, conn, rng)
 		case choice == 0:
@@ -89,10 +94,10 @@ func (m *Market) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 // childRNG returns a generator for another goroutine.
 func childRNG(rng *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(), 1)) }
 
-// drawDeal returns a transfer between two permanent accounts other than the hot account.
+// drawDeal returns a transfer between two permanent accounts other than the hot accounts.
 func drawDeal(rng *rand.Rand, timeout time.Duration) deal {
-	order := rng.Perm(accounts - 1)
-	return deal{from: 1 + order[0], to: 1 + order[1], timeout: timeout}
+	order := rng.Perm(accounts - hotAccounts)
+	return deal{from: hotAccounts + order[0], to: hotAccounts + order[1], hot: rng.IntN(hotAccounts), timeout: timeout}
 }
 
 // pay runs a transfer, and records the result.
@@ -111,7 +116,7 @@ func (m *Market) pay(ctx context.Context, id int, conn *client.Client, d deal, r
 	}
 	m.transact(ctx, id, conn, client.Txn{
 		ID: hawser.NewTxnID(conn.Namespace()).ID, Deadline: now.Add(d.timeout),
-		Participants: []client.TxnTask{m.task(d.from, entry{Change: -amount - fee}), m.task(d.to, credit), m.task(hotAccount, entry{Change: fee})},
+		Participants: []client.TxnTask{m.task(d.from, entry{Change: -amount - fee}), m.task(d.to, credit), m.task(d.hot, entry{Change: fee})},
 	}, d.timeout+transferTime, false)
 }
 
@@ -126,12 +131,15 @@ func (m *Market) startPaying(ctx context.Context, payers *sync.WaitGroup, id int
 	payers.Go(func() { m.pay(ctx, id, conn, d, own) })
 }
 
-// rush starts more transfers than the hot account can vote in before they expire.
+// rush starts more transfers than a hot account can vote in before they expire.
 func (m *Market) rush(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	var payers sync.WaitGroup
 	defer payers.Wait()
+	hot := rng.IntN(hotAccounts)
 	for range rushSize {
-		m.startPaying(ctx, &payers, id, conn, drawDeal(rng, rushTime), rng)
+		d := drawDeal(rng, rushTime)
+		d.hot = hot
+		m.startPaying(ctx, &payers, id, conn, d, rng)
 		async.Sleep(ctx, rushGap)
 	}
 }
@@ -155,6 +163,26 @@ func (m *Market) quarantine(ctx context.Context, id int, conn *client.Client, rn
 	decide(agent.Unquarantine)
 }
 
+// audit saves the hot account that votes in memory, while that account prepares a transfer. The vote must not
+// count afterwards.
+func (m *Market) audit(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
+	var payers sync.WaitGroup
+	defer payers.Wait()
+	d := drawDeal(rng, transferTime)
+	d.hot = 1
+	m.startPaying(ctx, &payers, id, conn, d, rng)
+	async.Sleep(ctx, time.Duration(rng.Int64N(int64(slowVote))))
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	account := conn.Agent(m.account(d.hot))
+	now, err := client.RestoreJSON[balance](ctx, account)
+	if err != nil {
+		return
+	}
+	now.Steps++
+	_, _ = client.SaveJSON(ctx, account, now) // fails if a transfer has committed since the restore
+}
+
 // deleteGuest opens an account, and deletes it while it pays and is paid.
 func (m *Market) deleteGuest(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	number := accounts + int(m.recorder.Next())
@@ -169,15 +197,15 @@ func (m *Market) deleteGuest(ctx context.Context, id int, conn *client.Client, r
 	var payers sync.WaitGroup
 	defer payers.Wait()
 	d := drawDeal(rng, transferTime)
-	m.startPaying(ctx, &payers, id, conn, deal{from: number, to: d.to, timeout: d.timeout}, rng)
-	m.startPaying(ctx, &payers, id, conn, deal{from: d.from, to: number, timeout: d.timeout}, rng)
+	m.startPaying(ctx, &payers, id, conn, deal{from: number, to: d.to, hot: d.hot, timeout: d.timeout}, rng)
+	m.startPaying(ctx, &payers, id, conn, deal{from: d.from, to: number, hot: d.hot, timeout: d.timeout}, rng)
 	async.Sleep(ctx, time.Duration(rng.Int64N(int64(4*slowVote))))
 	record(ctx, m.recorder, history.Op{Client: id, Kind: history.Delete, Agent: guest.ID().Name}, func(ctx context.Context, _ *history.Op) error {
-		return guest.Delete(ctx, client.Overwrite()) // fails between the guest's yes vote and the decision
+		return guest.Delete(ctx, client.Overwrite()) // fails between a stored yes and the decision
 	})
 }
 
 // Check implements Workload.
 func (*Market) Check(ops []history.Op, final check.Final) []check.Verdict {
-	return []check.Verdict{check.Bank(ops, final, 0), check.Serializable(ops, final), check.Books(ops, final, money)}
+	return []check.Verdict{check.Bank(ops, final, 0), check.Serializable(ops, final), check.Votes(ops, final), check.Books(ops, final, money)}
 }

@@ -5,6 +5,7 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -42,16 +43,26 @@ func (m *Market) work(ctx context.Context, id int, conn *client.Client, rng *ran
 	}
 }
 
+// serve serves both groups of accounts until ctx ends.
 func (k *bookkeeper) serve(ctx context.Context, conn *client.Client) error {
 	k.epochs = map[string]uint64{}
-	cfg := agent.Config[balance]{TTL: 2 * time.Second, Grace: 2 * slowVote, Logger: slog.New(slog.DiscardHandler)}
-	cfg.Participant = agent.Participant[balance]{Prepare: k.prepare, Commit: k.commit, Rollback: k.rollback}
+	inMemory := make(chan error, 1)
+	go func() {
+		inMemory <- k.serveGroup(ctx, conn, memoryGroup, agent.Participant[balance]{Prepare: k.prepare})
+	}()
+	err := k.serveGroup(ctx, conn, storedGroup, agent.Participant[balance]{Prepare: k.prepare, Commit: k.commit, Rollback: k.rollback})
+	return errors.Join(err, <-inMemory)
+}
+
+func (k *bookkeeper) serveGroup(ctx context.Context, conn *client.Client, group string, p agent.Participant[balance]) error {
+	cfg := agent.Config[balance]{TTL: 2 * time.Second, Grace: 2 * slowVote, Participant: p, Logger: slog.New(slog.DiscardHandler)}
 	cfg.OnEvent = func(e agent.Event) {
 		if e.Kind == agent.Owned {
 			k.setEpoch(e.Agent, 0)
 		}
 	}
-	return agent.Serve(ctx, conn, agent.Service[balance]{Prefix: k.market.name, Config: cfg}, func(ctx context.Context, t *agent.Turn[balance]) error {
+	service := agent.Service[balance]{Prefix: k.market.name + "/" + group, Config: cfg}
+	return agent.Serve(ctx, conn, service, func(ctx context.Context, t *agent.Turn[balance]) error {
 		_, err := t.Message(ctx)
 		return err
 	})
@@ -75,15 +86,18 @@ func (k *bookkeeper) prepare(ctx context.Context, now *balance, req client.TxnRe
 		return nil, client.VoteNo(err.Error())
 	}
 	isGuest := now.Account >= accounts
-	if now.Account == hotAccount || isGuest {
+	if now.Account < hotAccounts || isGuest {
 		async.Sleep(ctx, slowVote)
 	}
-	if _, err := k.market.stageChange(k.id, now, req.Head, req.ID, e.Change); err != nil {
+	t := teller{bank: &k.market.Bank, id: k.id, inMemory: now.Account%2 == 1}
+	if err := t.stage(now, req, e.Change); err != nil {
 		return nil, err
 	}
-	k.setEpoch(req.Agent, req.Prepared.Epoch)
-	if err := k.request(ctx, req.ID, history.Op{Kind: history.Hold, To: req.Agent, Epoch: req.Prepared.Epoch, Sum: e.Change}); err != nil {
-		return nil, err
+	if !t.inMemory {
+		k.setEpoch(req.Agent, req.Prepared.Epoch)
+		if err := k.request(ctx, req.ID, history.Op{Kind: history.Hold, To: req.Agent, Epoch: req.Prepared.Epoch, Sum: e.Change}); err != nil {
+			return nil, err
+		}
 	}
 	if deadline, _ := ctx.Deadline(); e.FailsUntil != 0 && time.Until(deadline) > e.FailsUntil {
 		return nil, errOnPurpose

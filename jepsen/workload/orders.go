@@ -20,7 +20,8 @@ import (
 
 // Orders is a workload that pays each order with a transaction that commits at most once. All clients
 // receive the same orders, repeatedly, as from a queue that delivers a job again after a worker's death.
-// The clients also own the accounts, and save them while they take part in the transactions.
+// The clients also own the accounts, and save them while they take part in the transactions. Half of the
+// owners store their votes, and the others vote in memory.
 //
 // The workload has its own namespace, and so its own transaction log.
 type Orders struct {
@@ -73,7 +74,11 @@ func (o *Orders) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 		ownerRNG := rand.New(rand.NewPCG(rng.Uint64(), 0))
 		owners.Go(func() {
 			for ; ctx.Err() == nil; pause(ctx, ownerRNG, 50*time.Millisecond) {
-				o.serve(ctx, id, conn.Agent(nameIn(o, i)), ownerRNG)
+				if ownerRNG.IntN(2) == 0 {
+					o.serve(ctx, id, conn.Agent(nameIn(o, i)), ownerRNG)
+				} else {
+					o.run(ctx, id, conn, nameIn(o, i), ownerRNG)
+				}
 			}
 		})
 	}

@@ -5,6 +5,7 @@ package workload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -123,7 +124,7 @@ func entryOf(d *snapshot.Decision) hawser.TxnInfo {
 		BegunAt: time.Unix(0, d.Begun), DecidedAt: time.Unix(0, d.Decided), DeadlineAt: time.Unix(0, d.Deadline),
 	}
 	if d.Repeat != (snapshot.TxnRepeat{}) {
-		t.Attempt = d.BegunAt
+		t.Attempt = cmp.Or(d.Attempt, d.BegunAt)
 	}
 	for _, p := range d.Participants {
 		agent := hawser.AgentID{Namespace: d.ID.Namespace, Name: p.Name}

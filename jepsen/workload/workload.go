@@ -107,7 +107,7 @@ func All(r *history.Recorder, site Site) []Workload {
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site}, &Queues{recorder: r, site: site},
 		&Streams{recorder: r}, &Tags{recorder: r, site: site}, &Orders{recorder: r, site: site}, &Crews{recorder: r},
 		&ServedBank{Bank{recorder: r, site: site, name: ServedBankName}},
-		&Market{Bank{recorder: r, site: site, name: MarketName}},
+		&Market{Bank{recorder: r, site: site, name: MarketName, groups: []string{storedGroup, memoryGroup}}},
 	}
 }
 
