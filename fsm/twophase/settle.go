@@ -267,14 +267,26 @@ func (votes *checkedVotes) publish(c Txns, t *table.Txn) ([]table.Result, error)
 	return results, nil
 }
 
-// addNotes describes in the aborted transaction t the participants that have no stored vote.
+// reasonNotCounted explains a timeout at which every participant had voted yes at some time.
+const reasonNotCounted = "the agent has voted yes, but that vote was withdrawn or came too late"
+
+// addNotes describes in the aborted transaction t the participants that have no stored vote. It never makes all
+// votes a yes, because clients take such an abort for the initiator's own, which is not transient.
 func addNotes(t *txn.Txn, notes []Note) {
+	haveAllAgreed := true
+	for i, p := range t.Participants {
+		isNoted := slices.ContainsFunc(notes, func(n Note) bool { return n.Participant == uint64(i) && n.HasAgreed })
+		hasAgreed := p.Vote == hawser.VoteYes || (p.Vote == hawser.VoteNone && isNoted)
+		haveAllAgreed = haveAllAgreed && hasAgreed
+	}
 	for _, n := range notes {
 		if n.Participant >= uint64(len(t.Participants)) || len(n.Failure) > hawser.MaxReason {
 			continue
 		}
 		switch p := &t.Participants[n.Participant]; {
 		case p.Vote != hawser.VoteNone:
+		case haveAllAgreed:
+			p.Reason = reasonNotCounted
 		case n.HasAgreed:
 			p.Vote = hawser.VoteYes
 			p.Quiet = true
