@@ -44,11 +44,14 @@ class Report:
 class Crew:
     """One process for each member."""
 
-    def __init__(self, stage: Stage, members: dict[str, str], served: list[str]) -> None:
+    def __init__(
+        self, stage: Stage, members: dict[str, str], served: list[str], stored: list[str]
+    ) -> None:
         self.members = members
         self.served = [name for name in members if name in served]
         """The members that run on demand, and otherwise sleep."""
         self._stage = stage
+        self._stored = set(stored)  # the members whose next process stores its votes
         self._processes: dict[str, Process] = {}
         self._reports: list[Report] = []
         self._read = dict.fromkeys(members, 0)  # characters of each log
@@ -68,10 +71,13 @@ class Crew:
         }[language]
         env = {"HAWSER_ENDPOINTS": self._stage.node.endpoint} if language == "go" else {}
         mode = "serve" if name in self.served else "run"
-        arguments = [*command, name, rejected, mode]
+        votes = "stored" if name in self._stored else "memory"
+        self._stored ^= {name}
+        arguments = [*command, name, rejected, mode, votes]
         with self._stage.lock:
             self._processes[name] = self._stage.start(name, arguments, env=env)
         self._stage.count(f"{language} under {mode}")
+        self._stage.count(f"{language} with {votes} votes")
 
     def restart(self, name: str, rejected: str = "none") -> None:
         """Kill a member's process, end its claim, and start another process."""

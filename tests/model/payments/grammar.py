@@ -11,7 +11,7 @@ from typing import Any
 from model.payments.audit import TOO_MUCH
 from model.plans import Plan
 
-OPTIONAL = {"stops", "back", "c", "served"}
+OPTIONAL = {"stops", "back", "c", "served", "stored"}
 LANGUAGES = ["python", "go", "typescript"]
 KINDS = ["burst", "careless", "spoil", "deploy", "cut", "rollback"]
 POINTS = ["decided", "saved", "asked", "paid", "booked"]
@@ -51,7 +51,8 @@ def generate(rng: random.Random) -> Plan:
     # A served member cannot keep a spoiled state, because each claim checks it.
     spoilers = {each["by"] for each in events if each["kind"] == "spoil"}
     served = [name for name in members if name not in spoilers and rng.random() < 0.5]
-    return {"members": members, "served": served, "events": events}
+    stored = [name for name in members if rng.random() < 0.3]
+    return {"members": members, "served": served, "stored": stored, "events": events}
 
 
 def sources(_: Plan) -> dict[str, str]:

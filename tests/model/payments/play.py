@@ -31,7 +31,8 @@ def play(plan: Plan, stage: Stage) -> None:
                 raise Invalid
     callers = ThreadPoolExecutor(MAX_BURST)
     try:
-        player = _Player(stage, Crew(stage, plan["members"], plan.get("served", [])), callers)
+        crew = Crew(stage, plan["members"], plan.get("served", []), plan.get("stored", []))
+        player = _Player(stage, crew, callers)
         for event in plan["events"]:
             player.play(event)
     finally:

@@ -15,6 +15,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 )
@@ -40,8 +41,8 @@ func main() {
 }
 
 func work(ctx context.Context, args []string) error {
-	if len(args) != 3 {
-		return errors.New("usage: worker AGENT REJECTED_TXN run|serve")
+	if len(args) != 4 {
+		return errors.New("usage: worker AGENT REJECTED_TXN run|serve memory|stored")
 	}
 	settings, err := client.ConfigFromEnv()
 	if err != nil {
@@ -55,6 +56,9 @@ func work(ctx context.Context, args []string) error {
 	m := member{client: c, name: args[0], rejected: args[1]}
 	cfg := agent.Config[state]{Name: m.name, TTL: time.Minute, StepLimit: long, Check: m.check}
 	cfg.Participant.Prepare = m.prepare
+	if args[3] == "stored" {
+		cfg.Participant.Commit = func(context.Context, hawser.TxnID, uint64) error { return nil }
+	}
 	if args[2] == "run" {
 		return agent.Run(ctx, c, cfg, m.step)
 	}
