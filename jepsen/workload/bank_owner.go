@@ -80,7 +80,7 @@ func (t teller) participate(ctx context.Context, a *client.Agent) {
 // run owns an account under [agent.Run] until ctx ends. Its steps save between the votes, and half of them have
 // unsaved changes while the account votes.
 func (t teller) run(ctx context.Context, conn *client.Client, name string, rng *rand.Rand) {
-	cfg := agent.Config[balance]{Name: name, TTL: time.Second, Grace: 50 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
+	cfg := agent.Config[balance]{Name: name, TTL: 2 * time.Second, Grace: 50 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
 	cfg.Participant.Prepare = t.prepare
 	if !t.inMemory {
 		cfg.Participant.Commit = commitUnreliably
