@@ -87,6 +87,28 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 			Faults: []string{"kill-client"}, Workloads: []string{"crews"},
 		},
 		{
+			Name: "base-unchecked", Defect: "a vote in memory counts although another write has replaced its base",
+			By:   []string{"votes rest on committed states"},
+			File: "fsm/twophase/memory_vote.go", Change: []string{"if a.Live == v.Base && hasHash {", "if v.Base = a.Live; hasHash {"},
+			Faults: []string{"kill-client"}, Workloads: []string{"market"},
+		},
+		{
+			Name: "lookup-misses-memory", Defect: "a lookup does not find a transaction whose votes are in the leader's memory",
+			By:   []string{"votes rest on committed states"},
+			File: "cluster/service/transaction_lookup.go", Change: []string{"return b.Coordinator.Expose(ctx, id)", "return b.Term(), nil"},
+			Faults: []string{"kill-client"}, Workloads: []string{"bank"},
+		},
+		{
+			Name: "void-vote-applied", Defect: "an owner continues from the state of a vote that has not committed",
+			By:   []string{"votes rest on committed states", "bank"},
+			File: "client/voting_seat.go", Change: []string{
+				"t.votes = slices.DeleteFunc(t.votes, func(v openVote) bool { return v.ask.GetAsk() >= first })",
+				"if len(t.votes) > 0 && t.votes[0].ask.GetAsk() >= first && t.votes[0].Commit != nil {\n_ = t.votes[0].Commit(t.agent.Head())\n}\n" +
+					"t.votes = slices.DeleteFunc(t.votes, func(v openVote) bool { return v.ask.GetAsk() >= first })",
+			},
+			Faults: []string{"kill-client"}, Workloads: []string{"bank"},
+		},
+		{
 			Name: "abort-unlogged", Defect: "the transaction log omits aborts",
 			By:   []string{"transaction logs match the versions"},
 			File: "fsm/twophase/txn.go", Change: []string{"log.Append(t.TxnRecord)", "if t.State == hawser.TxnAborted {\nreturn nil\n}\nlog.Append(t.TxnRecord)"},
