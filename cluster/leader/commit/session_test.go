@@ -155,14 +155,14 @@ func TestSession_OrdersRequests(t *testing.T) {
 // Claim: a session ends after a repeated number, a missing number or silence, and its offers end with it. A
 // waiting request is no silence.
 func TestSession_Ends(t *testing.T) {
-	for name, end := range map[string]func(*testing.T, *node){
-		"repeated number": func(t *testing.T, n *node) { n.exchange(t, 2, 0).wantError(t, hawser.CodeRequestExpired) },
-		"missing number": func(t *testing.T, n *node) {
-			early := n.exchange(t, 4, 0)
+	for name, end := range map[string]func(*node){
+		"repeated number": func(n *node) { n.exchange(n.t, 2, 0).wantError(n.t, hawser.CodeRequestExpired) },
+		"missing number": func(n *node) {
+			early := n.exchange(n.t, 4, 0)
 			sleep(sessionTimeout)
-			early.wantError(t, hawser.CodeRequestExpired)
+			early.wantError(n.t, hawser.CodeRequestExpired)
 		},
-		"silence": func(*testing.T, *node) { sleep(sessionTimeout + checkInterval) },
+		"silence": func(*node) { sleep(sessionTimeout + checkInterval) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withNode(t, func(t *testing.T, n *node) {
@@ -173,7 +173,7 @@ func TestSession_Ends(t *testing.T) {
 				if !n.HasWorker(prefix) {
 					t.Fatal("the session has ended during its request")
 				}
-				end(t, n)
+				end(n)
 				if n.HasWorker(prefix) {
 					t.Error("the offer outlasts its session")
 				}

@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/twophase"
@@ -37,7 +36,7 @@ func newMachine(t *testing.T) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &machine{Machine: opened, t: t, reads: &term{Term: leader.Term{View: opened.View}}}
+	m := &machine{Machine: opened, t: t, reads: &term{View: opened.View}}
 	for _, c := range []fsm.Command{
 		&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{7}, Generation: generation},
 		&fsm.RaiseLevel{Level: fsm.MaxLevel}, &queue.Serve{Prefix: prefix, Votes: true},
