@@ -87,7 +87,7 @@ def test_nothing_is_swept_until_a_node_has_reported_the_time(db, monkeypatch):
     HawserStore(db).put(("notes",), "a", {}, ttl=60)
     true_time = time.time
     monkeypatch.setattr(time, "time", lambda: true_time() + 5 * HOUR)
-    monkeypatch.setattr(clock, "_has_leader_time", lambda _: False)
+    monkeypatch.setattr(clock, "has_leader_time", lambda _: False)
     with Hawser() as other:
         assert HawserStore(other).sweep_ttl() == 0
     assert list(db.agent("langgraph-store/notes").load()) == ["a"]

@@ -41,7 +41,7 @@ if hasattr(os, "register_at_fork"):  # a thread of the parent may have held the 
     os.register_at_fork(after_in_child=_reset_lock)
 
 
-def _has_leader_time(status: dict[str, Any]) -> bool:
+def has_leader_time(status: dict[str, Any]) -> bool:
     """Report whether a node's status has the leader's time.
 
     A follower asks the leader only if it is alive. Without a response, the follower reports the
@@ -139,7 +139,7 @@ class ClusterClock:
         if call is None or since - self._reported_at < MAX_AGE:
             return self.read()
         status = call(None).json()
-        if _has_leader_time(status):
+        if has_leader_time(status):
             self.observe(1000 * moment(status["machine_time"]).timestamp(), since)
         return self()
 
