@@ -27,7 +27,7 @@ EXPORTED = (
     "_store/message",
     "_store/transaction",
     "_agents/transact",
-    "_agents/votes",
+    "_agents/prepare",
     "_workers/health",
     "_tasks/calls",
     "_agents/registry",

@@ -17,7 +17,7 @@ from test_serve_votes import LONG, accounts, pay, pay_async, serving, transact
 from wait import until
 
 from hawserdb import Aborted, Hawser
-from hawserdb._agents import decisions, votes
+from hawserdb._agents import decisions, stored_votes
 from hawserdb._agents.attempt import Attempt
 from hawserdb._agents.transact import IN_STEP
 from hawserdb._base.errors import from_problem
@@ -96,7 +96,10 @@ def has_waiting_thread():
 def test_a_paying_step_waits_only_with_its_own_call(hawser, agent, absent, reads, step):
     [payer] = accounts(hawser, agent.name, 1)
     payer.send(absent.name)
-    with Hawser(hawser.url) as client, serving(hawser, agent.name, step, client=client):
+    with (
+        Hawser(hawser.url) as client,
+        serving(hawser, agent.name, step, client=client, stored_votes=True),
+    ):
         until(lambda: reads.polls)
         if step is pay_async:
             until(lambda: not has_waiting_thread())
@@ -106,13 +109,16 @@ def test_a_paying_step_waits_only_with_its_own_call(hawser, agent, absent, reads
 
 
 def test_the_voters_of_a_client_share_one_wait(hawser, agent, absent, reads, monkeypatch):
-    monkeypatch.setattr(votes, "DECISION_WAIT", LONG)
+    monkeypatch.setattr(stored_votes, "DECISION_WAIT", LONG)
     found = accounts(hawser, agent.name, 3)
     first = in_thread(transact, hawser, [*found, absent])
     turn_of(hawser, absent)
     second = in_thread(transact, hawser, found)  # makes the vote claims wait for the first decision
     until(lambda: hawser.call("GET", "votes/" + found[0].name).json().get("queued") == 2)
-    with Hawser(hawser.url) as client, serving(hawser, agent.name, concurrency=4, client=client):
+    with (
+        Hawser(hawser.url) as client,
+        serving(hawser, agent.name, concurrency=4, client=client, stored_votes=True),
+    ):
         until(lambda: reads.polls == 3 and reads.waits)
         vote(hawser, absent)
         first.result(LONG)

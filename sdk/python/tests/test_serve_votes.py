@@ -17,7 +17,7 @@ import pytest
 from wait import until
 
 from hawserdb import Aborted, AsyncHawser, Done, Hawser, Invalid, TxnRequest, VoteNo
-from hawserdb._agents import votes
+from hawserdb._agents.stored_votes import StoredVotes
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.endpoint import Endpoint
 from hawserdb._workers.loop import ClaimLoop
@@ -25,6 +25,9 @@ from hawserdb._workers.loop import ClaimLoop
 pytestmark = pytest.mark.usefixtures("long_leases")
 
 LONG = 120  # seconds; no claim or transaction expires on a busy machine
+POLL_DELAY = "hawserdb._agents.stored_votes.POLL_DELAY"
+
+each_form = pytest.mark.parametrize("stored_votes", [False, True])
 
 
 def note(state, request):
@@ -93,10 +96,13 @@ def transact(hawser, agents, payload="paid", timeout=LONG):
 
 
 @pytest.mark.parametrize("step", [pay, pay_async])
-def test_sleeping_agents_vote_with_one_slot_and_keep_their_timers(hawser, agent, step):
+@each_form
+def test_sleeping_agents_vote_with_one_slot_and_keep_their_timers(
+    hawser, agent, step, stored_votes
+):
     found = accounts(hawser, agent.name, 4, wake=(agent.name, datetime.timedelta(hours=1)))
     labels = found[0].show().version.labels
-    with serving(hawser, agent.name, step):
+    with serving(hawser, agent.name, step, stored_votes=stored_votes):
         transact(hawser, found)
         with pytest.raises(Aborted, match="refused"):
             transact(hawser, found, "no")
@@ -105,12 +111,15 @@ def test_sleeping_agents_vote_with_one_slot_and_keep_their_timers(hawser, agent,
 
 
 @pytest.mark.parametrize("step", [pay, pay_async])
-def test_steps_that_pay_each_other_finish_with_one_slot(hawser, agent, step, monkeypatch):
-    monkeypatch.setattr(votes, "POLL_DELAY", 10 * LONG)  # a paying step does not wait for it
+@each_form
+def test_steps_that_pay_each_other_finish_with_one_slot(
+    hawser, agent, step, monkeypatch, stored_votes
+):
+    monkeypatch.setattr(POLL_DELAY, 10 * LONG)  # a paying step does not wait for it
     found = accounts(hawser, agent.name, 4)
     for n, account in enumerate(found):
         account.send(found[n - 1].name)
-    with serving(hawser, agent.name, step):
+    with serving(hawser, agent.name, step, stored_votes=stored_votes):
         until(lambda: all("booked" in account.load() for account in found))
     assert [len(account.load()) for account in found] == [3] * 4
 
@@ -119,7 +128,7 @@ def test_one_claim_votes_in_all_queued_transactions(hawser, agent):
     [account] = accounts(hawser, agent.name, 1)
     calls = [in_thread(transact, hawser, [account]) for _ in range(4)]
     until(lambda: hawser.call("GET", "votes/" + account.name).json().get("queued") == 4)
-    with serving(hawser, agent.name, concurrency=2):
+    with serving(hawser, agent.name, concurrency=2, stored_votes=True):
         for call in calls:
             call.result(LONG)
     assert account.load() == ["paid"] * 4
@@ -136,13 +145,16 @@ def test_a_vote_takes_two_calls_besides_its_claim(hawser, agent):
             return super().call(method, path, **options)
 
     found = accounts(hawser, agent.name, 1)
-    with serving(Counting(hawser.url), agent.name, concurrency=2):
+    with serving(Counting(hawser.url), agent.name, concurrency=2, stored_votes=True):
         transact(hawser, found)
     others = [call for call in calls if call[1] not in ("queues", "leases", "renew")]
     assert others == [("GET", "votes"), ("PUT", "votes")]
 
 
-def test_a_failing_prepare_is_retried_and_blocks_no_other_agent(hawser, agent, caplog):
+@each_form
+def test_a_failing_prepare_is_retried_and_blocks_no_other_agent(
+    hawser, agent, caplog, stored_votes
+):
     first, second = accounts(hawser, agent.name, 2)
     has_failed = threading.Event()
 
@@ -152,7 +164,7 @@ def test_a_failing_prepare_is_retried_and_blocks_no_other_agent(hawser, agent, c
             raise ConnectionError("the database is down")
         note(state, request)
 
-    with serving(hawser, agent.name, prepare=prepare):
+    with serving(hawser, agent.name, prepare=prepare, stored_votes=stored_votes):
         late = in_thread(transact, hawser, [first], "late")
         assert has_failed.wait(LONG)
         transact(hawser, [second])
@@ -161,7 +173,8 @@ def test_a_failing_prepare_is_retried_and_blocks_no_other_agent(hawser, agent, c
     assert f"agent {first.name!r}: prepare failed in transaction" in caplog.text
 
 
-def test_a_step_cannot_wait_for_a_commit_and_a_finished_agent_votes_no(hawser, agent):
+@each_form
+def test_a_step_cannot_wait_for_a_commit_and_a_finished_agent_votes_no(hawser, agent, stored_votes):
     def step(turn):
         with pytest.raises(Invalid, match="pass a function"):
             turn.wait()
@@ -170,24 +183,27 @@ def test_a_step_cannot_wait_for_a_commit_and_a_finished_agent_votes_no(hawser, a
 
     [account] = accounts(hawser, agent.name, 1)
     account.send("close")
-    with serving(hawser, agent.name, step):
+    with serving(hawser, agent.name, step, stored_votes=stored_votes):
         until(account.load)
         with pytest.raises(Aborted, match="the agent has finished"):
             transact(hawser, [account])
 
 
 @pytest.mark.parametrize("reason", ["the agent is quarantined", "its state cannot be decoded"])
-def test_a_timeout_names_why_the_agent_cannot_vote(hawser, agent, reason):
+@each_form
+def test_a_timeout_names_why_the_agent_cannot_vote(hawser, agent, reason, stored_votes):
     [account] = accounts(hawser, agent.name, 1, schema="newer")
     if "quarantined" in reason:
-        hawser.agent("recovery/" + account.name).save({"quarantined": True})
+        # Without the label, only the worker of a claim notices the quarantine.
+        labels = {} if stored_votes else {"action": "quarantine"}
+        hawser.agent("recovery/" + account.name).save({"quarantined": True}, labels=labels)
 
     def is_named():
         with pytest.raises(Aborted) as aborted:
             transact(hawser, [account], timeout=1)
         return reason in str(aborted.value) and "An owner votes only" not in str(aborted.value)
 
-    with serving(hawser, agent.name):
+    with serving(hawser, agent.name, stored_votes=stored_votes):
         until(is_named)  # on a busy machine, the worker may miss a transaction
 
 
@@ -196,7 +212,7 @@ def test_short_steps_ask_for_votes_once_and_keep_their_connections(
     hawser, agent, monkeypatch, is_async
 ):
     steps, waits, connections = [], [], []
-    poll, connect = votes.Voter._poll_requests, Endpoint._connect
+    poll, connect = StoredVotes._poll_requests, Endpoint._connect
 
     async def step_async(turn):
         steps.append(await turn.receive())
@@ -204,18 +220,19 @@ def test_short_steps_ask_for_votes_once_and_keep_their_connections(
     for n in range(50):
         for _ in range(2):
             hawser.agent(f"{agent.name}/{n}").send("hello", create=True)
-    monkeypatch.setattr(votes, "POLL_DELAY", LONG)  # every step is short, also on a busy machine
-    monkeypatch.setattr(votes.Voter, "_poll_requests", lambda v, s: waits.append(s) or poll(v, s))
+    monkeypatch.setattr(POLL_DELAY, LONG)  # every step is short, also on a busy machine
+    monkeypatch.setattr(StoredVotes, "_poll_requests", lambda v, s: waits.append(s) or poll(v, s))
     monkeypatch.setattr(Endpoint, "_connect", lambda *a: connections.append(1) or connect(*a))
     step = step_async if is_async else lambda turn: steps.append(turn.receive())
-    with serving(hawser, agent.name, step):
+    with serving(hawser, agent.name, step, stored_votes=True):
         until(lambda: len(steps) == 100, LONG)
     assert len(connections) < 15
     assert waits == [0] * 100
 
 
 @pytest.mark.parametrize("wait", ["long", "long async", "momentary"])
-def test_a_served_step_votes_while_it_waits(hawser, agent, wait):
+@each_form
+def test_a_served_step_votes_while_it_waits(hawser, agent, wait, stored_votes):
     [account] = accounts(hawser, agent.name, 1)
     began, paid = threading.Event(), threading.Event()
 
@@ -235,7 +252,9 @@ def test_a_served_step_votes_while_it_waits(hawser, agent, wait):
         turn.state.append("stepped")
 
     account.send("hello")
-    with serving(hawser, agent.name, step_async if "async" in wait else step):
+    with serving(
+        hawser, agent.name, step_async if "async" in wait else step, stored_votes=stored_votes
+    ):
         assert began.wait(LONG)
         try:
             transact(hawser, [account])
@@ -244,8 +263,11 @@ def test_a_served_step_votes_while_it_waits(hawser, agent, wait):
     assert account.load() == ["paid", "stepped"]
 
 
-def test_a_served_agent_votes_between_the_steps_of_one_claim(hawser, agent, monkeypatch):
-    monkeypatch.setattr(votes, "POLL_DELAY", LONG)
+@each_form
+def test_a_served_agent_votes_between_the_steps_of_one_claim(
+    hawser, agent, monkeypatch, stored_votes
+):
+    monkeypatch.setattr(POLL_DELAY, LONG)
     monkeypatch.setattr("hawserdb._agents.serve.TIME_SLICE", LONG)
     [account] = accounts(hawser, agent.name, 1)
     calls = []
@@ -259,12 +281,13 @@ def test_a_served_agent_votes_between_the_steps_of_one_claim(hawser, agent, monk
 
     account.send("first")
     account.send("second")
-    with serving(hawser, agent.name, step):
+    with serving(hawser, agent.name, step, stored_votes=stored_votes):
         until(lambda: len(account.load()) == 3)
     assert account.load() == ["first", "paid", "second"]
 
 
-def test_steps_and_votes_share_one_grace_period(hawser, agent, monkeypatch):
+@each_form
+def test_steps_and_votes_share_one_grace_period(hawser, agent, monkeypatch, stored_votes):
     stepping, voting = accounts(hawser, agent.name, 2)
     hanging, end, timeouts, join = [], threading.Event(), [], ClaimLoop.join
 
@@ -275,13 +298,15 @@ def test_steps_and_votes_share_one_grace_period(hawser, agent, monkeypatch):
     monkeypatch.setattr(ClaimLoop, "join", lambda loop, s: timeouts.append(s) or join(loop, s))
     stepping.send("hello")
     try:
-        with serving(hawser, agent.name, hang, hang, grace=0.2):
+        with serving(hawser, agent.name, hang, hang, grace=0.2, stored_votes=stored_votes):
             call = in_thread(transact, hawser, [voting])
             until(lambda: len(hanging) == 2)
     finally:
         end.set()
     assert sum(timeouts) <= 0.2
-    with serving(hawser, agent.name, lambda turn: turn.receive() and None):
+    with serving(
+        hawser, agent.name, lambda turn: turn.receive() and None, stored_votes=stored_votes
+    ):
         call.result(LONG)  # the stop has released the vote claim
 
 

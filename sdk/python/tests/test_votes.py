@@ -35,7 +35,7 @@ from hawserdb import (
     VoteNo,
     testing,
 )
-from hawserdb._agents.votes import Voter
+from hawserdb._agents.stored_votes import StoredVotes
 from hawserdb._base.transient import is_transient
 
 LONG = 120  # seconds; a timeout that must not expire on a busy machine
@@ -274,7 +274,10 @@ def test_the_yes_of_an_earlier_owner_binds(
         assert hawser.run(agent.name, once, start={}, prepare=prepare, ttl=30) == {"credits": 71}
 
 
-def test_a_vote_whose_answer_is_lost_counts_once(hawser: testing.Server, agent: Agent) -> None:
+@pytest.mark.parametrize("stored_votes", [False, True])
+def test_a_vote_whose_answer_is_lost_counts_once(
+    hawser: testing.Server, agent: Agent, stored_votes: bool
+) -> None:
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
 
         def prepare(state: Any, request: TxnRequest) -> None:
@@ -285,16 +288,15 @@ def test_a_vote_whose_answer_is_lost_counts_once(hawser: testing.Server, agent: 
             turn.wait(lambda: hawser.transact({agent.name: -1}, timeout=LONG))
             raise Done
 
-        assert client.run(agent.name, step, start={"credits": 100}, prepare=prepare, ttl=600) == {
-            "credits": 99
-        }
+        options = {"prepare": prepare, "stored_votes": stored_votes, "ttl": 600}
+        assert client.run(agent.name, step, start={"credits": 100}, **options) == {"credits": 99}
         assert relay.lost
 
 
 def test_a_prepare_that_hangs_is_left_behind(
     hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("hawserdb._agents.votes.PREPARE_TIME", 0.2)
+    monkeypatch.setattr("hawserdb._agents.prepare.PREPARE_TIME", 0.2)
     thaw = threading.Event()
     first = [lambda *_: thaw.wait()]
     with wallet(hawser, agent.name, prepare=lambda *args: (first.pop() if first else pay)(*args)):
@@ -361,10 +363,10 @@ def test_the_poll_for_transactions_ends_with_the_claim(
     hawser, agent, monkeypatch, caplog, is_async
 ):
     """The poll goes to a server that never responds, so only the client can end it."""
-    request, vote, polls, has_ended = Hawser._request, Voter.run, [], threading.Event()
+    request, vote, polls, has_ended = Hawser._request, StoredVotes.run, [], threading.Event()
 
-    async def observe(voter):
-        await vote(voter)
+    async def observe(votes, **options):
+        await vote(votes, **options)
         has_ended.set()
 
     def redirect(db, method, path, **options):
@@ -386,11 +388,12 @@ def test_the_poll_for_transactions_ends_with_the_claim(
                 functools.partial(asyncio.to_thread, step),
                 start=0,
                 prepare=pay,
+                stored_votes=True,
                 ttl=LONG,
             )
 
     monkeypatch.setattr(Hawser, "_request", redirect)
-    monkeypatch.setattr(Voter, "run", observe)
+    monkeypatch.setattr(StoredVotes, "run", observe)
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
         Hawser(f"127.0.0.1:{server.getsockname()[1]}", timeout=600) as silent,
@@ -398,7 +401,7 @@ def test_the_poll_for_transactions_ends_with_the_claim(
         if is_async:
             asyncio.run(main())
         else:
-            hawser.run(agent.name, step, start=0, prepare=pay, ttl=LONG)
+            hawser.run(agent.name, step, start=0, prepare=pay, stored_votes=True, ttl=LONG)
         with polls[0] as poll:
             assert poll.recv(1) == b""
     assert has_ended.wait(LONG)

@@ -6,6 +6,7 @@
 import collections
 import contextlib
 import datetime
+import inspect
 import json
 import random
 import sys
@@ -192,6 +193,12 @@ def withdraw_question():
     return run_once(lambda turn: turn.withdraw_question("p", QUESTION))
 
 
+# The rows name the requests of stored votes. A package without the option has no other votes.
+STORED_VOTES = (
+    {"stored_votes": True} if "stored_votes" in inspect.signature(Hawser.run).parameters else {}
+)
+
+
 def vote():
     def prepare(state, request):
         amount = request.json()
@@ -201,7 +208,7 @@ def vote():
             raise ConnectionError("the bank is down")
         state["n"] += amount
 
-    return run_once(lambda turn: turn.receive(), prepare=prepare)
+    return run_once(lambda turn: turn.receive(), prepare=prepare, **STORED_VOTES)
 
 
 def serve():
@@ -228,7 +235,9 @@ def served_vote():
     def add(state, request):
         state["n"] += request.json()
 
-    db.serve("a", step, start={"n": 0}, prepare=add, ttl=TTL, stop=stop, grace=TIMEOUT)
+    db.serve(
+        "a", step, start={"n": 0}, prepare=add, ttl=TTL, stop=stop, grace=TIMEOUT, **STORED_VOTES
+    )
 
 
 def crowd():

@@ -53,8 +53,10 @@ from .._transport.interrupt import Interrupt
 from .._workers.health import HealthMonitor
 from .._workers.quarantine import check_quarantine
 from .._workers.step_error import report_step_error
+from .claim_votes import vote
 from .conflicts import Change, Conflicts
 from .overlap import Clash
+from .prepare import Prepare
 from .question import Questions
 from .step_call import StepCall
 from .step_commits import StepCommits
@@ -62,7 +64,7 @@ from .step_state import StepConflict, StepState
 from .step_warnings import SKIPPED_COMMIT, StepWarnings
 from .transact import MAX_TIMEOUT, TIMEOUT, Committed, transact
 from .turn_step import TurnStep
-from .votes import Prepare, Voter
+from .votes import Voter
 
 S = TypeVar("S")
 T = TypeVar("T")
@@ -596,6 +598,7 @@ class Runner(Generic[S]):
         *,
         check: Callable[[Any], object] | None = None,
         prepare: Prepare | None = None,
+        stored_votes: bool = False,
         health: HealthMonitor | None = None,
         wait_for_resolution: bool = False,
     ) -> None:
@@ -619,6 +622,7 @@ class Runner(Generic[S]):
             StateSchema(self._content_type, _state.kind_of(start), schema, check),
             prepare,
         )
+        self._stores_votes = stored_votes
         # None if the restored state had no unknown fields.
         self._unknown: UnknownFields | None = None
         # The restored state and its decoded form, until a step gets it.
@@ -711,7 +715,8 @@ class Runner(Generic[S]):
         if self._prepare:
             await self._ensure_version(own)
             self._voter = self._new_voter(own, self._prepare)
-            spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=await can_suspend())
+            voting = vote(self._voter, is_served=False, is_stored=self._stores_votes)
+            spawn_background(voting, "hawserdb votes", is_scheduled=await can_suspend())
         while True:
             await self._between_steps(own, None)
             save = functools.partial(self._save, own, labels={})

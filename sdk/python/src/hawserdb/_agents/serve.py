@@ -26,12 +26,15 @@ from .._tasks.scheduler import spawn_background
 from .._tasks.waits import can_suspend
 from .._workers.health import HealthMonitor
 from .._workers.queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
+from .claim_votes import vote
 from .conflicts import Conflicts
 from .full_inbox import InboxWait, Slot
+from .prepare import Prepare
 from .question import MAX_CONSUMED
 from .run import Runner, Turn, log
 from .step_state import StepConflict
-from .votes import Prepare, Voter
+from .stored_votes import StoredVotes
+from .votes import Voter
 
 S = TypeVar("S")
 
@@ -49,7 +52,7 @@ UNFINISHED_MESSAGE = "hawser.unfinished-message"
 # The number of consecutive claims that saved without finishing any work. Saves reset the cluster's
 # own count of failures.
 RETRIES = "hawser.retries"
-# The labels that a vote copies from the previous version.
+# The labels that a stored vote copies from the previous version.
 VOTED_LABELS = (*KEPT_LABELS, WAKE, UNFINISHED, UNFINISHED_MESSAGE, RETRIES)
 
 
@@ -211,6 +214,7 @@ class DueRunner(Runner[S]):
         migrations: Mapping[str, Callable[[Any], Any]],
         check: Callable[[Any], object] | None,
         prepare: Prepare | None,
+        stored_votes: bool,
     ) -> None:
         grant.own = self._own = own = _DueAgent(grant)
         # An agent has no standby, so only the limit ends a hang.
@@ -227,6 +231,7 @@ class DueRunner(Runner[S]):
             lambda _: False,
             schema,
             migrations,
+            stored_votes=stored_votes,
             **options,
         )
         self._grant, self._clock, self._hold = grant, own._db._clock, own.hold
@@ -250,14 +255,14 @@ class DueRunner(Runner[S]):
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
 
     async def vote(self, may_wait: Callable[[], bool]) -> None:
-        """Run one round of votes, and no step. See :meth:`Voter.vote_on_demand`."""
+        """Run one round of stored votes, and no step. See :meth:`StoredVotes.vote_on_demand`."""
         own, version = self._own, self._grant.version
         own.hold.progress(self._limit)
         if self._prepare and not is_finished(version):
             self._saved, prepare = await self._restore(own, version), self._prepare
         else:
             self._saved, prepare = self._initial, _refuse_as_finished
-        await self._new_voter(own, prepare).vote_on_demand(may_wait, self._limit)
+        await StoredVotes(self._new_voter(own, prepare)).vote_on_demand(may_wait, self._limit)
 
     def _new_voter(self, own: Owned, prepare: Prepare) -> Voter:
         voter = super()._new_voter(own, prepare)
@@ -283,7 +288,7 @@ class DueRunner(Runner[S]):
             own.hold.progress(None)
             if self._prepare:
                 self._voter = self._new_voter(own, self._prepare)
-                voting = self._voter.run(is_served=True)
+                voting = vote(self._voter, is_served=True, is_stored=self._stores_votes)
                 spawn_background(voting, "hawserdb votes", is_scheduled=await can_suspend())
             if self._grant.may_have_messages:
                 own._unread = own._inbox(0, 0)

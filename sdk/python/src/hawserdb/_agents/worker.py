@@ -29,9 +29,10 @@ from .._workers.queue import VOTES, Claimer, Grant, Topic, checked_grace, postpo
 from .._workers.step_error import report_step_error
 from .conflicts import Conflicts
 from .full_inbox import FullInboxes, Slot, StepGivenUp
+from .prepare import failure_text
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
-from .votes import failure_text
+from .served_votes import ServedVotes
 
 STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
 # Seconds between two checks for a stop; a signal handler must not set an event on which its own
@@ -53,7 +54,8 @@ class Worker:
     """One call of :meth:`Hawser.serve`. ``options`` are passed to :class:`DueRunner`.
 
     With ``is_scheduled``, the agents are tasks of the scheduler. Otherwise each agent has a thread.
-    With ``prepare``, a second worker claims the topic of votes, with slots of its own.
+    With ``prepare``, idle agents vote without a claim. While votes must be stored, a second worker
+    claims the topic of votes instead, with slots of its own.
     """
 
     def __init__(
@@ -89,7 +91,9 @@ class Worker:
             options,
         )
         self._ttl, self._is_scheduled = ttl, is_scheduled
-        self._claims = ClaimLoop(Claimer(db, prefix, ttl, serve=True))
+        self._claimer = Claimer(db, prefix, ttl, serve=True)
+        self._claims = ClaimLoop(self._claimer)
+        self._is_claiming = not topic or options["stored_votes"]
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
         self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
@@ -102,9 +106,14 @@ class Worker:
         self._exceeded_at = -math.inf  # when a save last got an extra place
         self._topics = [Topic(topic)] if topic else []
         self._votes: Worker | None = None
+        self._served_votes: ServedVotes | None = None
         if prepare and not topic:
             settings = {**options, "is_scheduled": is_scheduled, "topic": VOTES}
             self._votes = Worker(db, prefix, step, concurrency, ttl, grace, **settings)
+            if not options["stored_votes"]:
+                self._served_votes = ServedVotes(
+                    db, prefix, concurrency, ttl, self._votes._set_claiming, is_scheduled, options
+                )
 
     def run(self, should_stop: Callable[[], bool]) -> None:
         """Serve until ``should_stop`` or an interrupt, and then wait for the running steps.
@@ -115,8 +124,11 @@ class Worker:
         workers = [self, self._votes] if self._votes else [self]
         with self._health.running():
             claiming = [in_thread(w._claims.run, w._offer, w._start) for w in workers]
+            loops = (
+                [*claiming, in_thread(self._served_votes.run)] if self._served_votes else claiming
+            )
             try:
-                while not (should_stop() or concurrent.futures.wait(claiming, POLL).done):
+                while not (should_stop() or concurrent.futures.wait(loops, POLL).done):
                     pass
             finally:
                 try:
@@ -126,15 +138,21 @@ class Worker:
                         worker._inboxes.stop(max(end - now(), 0))
                         worker._claims.join(max(end - now(), 0))
                         concurrent.futures.wait([loop], max(end - now(), 0))
+                    if self._served_votes:
+                        self._served_votes.stop()
+                        self._served_votes.join(max(end - now(), 0))
+                        concurrent.futures.wait(loops, max(end - now(), 0))
                 finally:
                     self.abort()
-            for loop in claiming:
+            for loop in loops:
                 if loop.done():
                     loop.result()
 
     def abort(self) -> None:
         """Stop claiming, and release the agents whose steps are still running."""
         self._claims.stop()
+        if self._served_votes:
+            self._served_votes.stop()
         running = self._claims.grants()
         for grant in running:
             grant.own.hold._lose("serve has stopped")
@@ -143,7 +161,17 @@ class Worker:
         if self._votes:
             self._votes.abort()
 
+    def _set_claiming(self, is_claiming: bool) -> None:
+        """Begin or cease to claim agents."""
+        with self._changed:
+            was_claiming, self._is_claiming = self._is_claiming, is_claiming
+            self._changed.notify_all()
+        if was_claiming and not is_claiming:
+            self._claimer.interrupt()
+
     def _offer(self) -> Offer:
+        if not self._is_claiming:
+            return Offer(0)
         running = self._claims.running
         busy = len(running) - len(running.intersection(self._asking))
         return Offer(self._concurrency - busy - max(len(self._stuck) - MAX_STUCK, 0), self._topics)

@@ -35,13 +35,13 @@ from typing import (
     overload,
 )
 
+from .._agents.prepare import TxnRequest
 from .._agents.question import Questions
 from .._agents.registry import AsyncService, Registration
 from .._agents.run import Runner, Turn, is_transient, require_functions
 from .._agents.serve import ServeTurn
 from .._agents.step_call import StepCall
 from .._agents.transact import TIMEOUT, Committed, TxnInfo, transact
-from .._agents.votes import TxnRequest
 from .._agents.worker import GRACE, STEP_LIMIT, Worker
 from .._base.errors import OwnershipLost
 from .._base.version import Version
@@ -997,6 +997,7 @@ class AsyncHawser:
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
         prepare: Callable[[S, TxnRequest], Awaitable[S | None] | S | None] | None = None,
+        stored_votes: bool = False,
         checks: Checks | None = None,
         failover: bool = True,
         wait_for_resolution: bool = False,
@@ -1018,6 +1019,7 @@ class AsyncHawser:
 
         options: dict[str, Any] = {
             "wait_for_resolution": wait_for_resolution,
+            "stored_votes": stored_votes,
             "check": check and (lambda state: callback_bridge.call(check, state)),
             "prepare": prepare
             and (lambda state, request: callback_bridge.call(prepare, state, request)),
@@ -1057,6 +1059,7 @@ class AsyncHawser:
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
         prepare: Callable[[S, TxnRequest], Awaitable[S | None] | S | None] | None = None,
+        stored_votes: bool = False,
         stop: asyncio.Event | None = None,
         grace: float = GRACE,
     ) -> None:
@@ -1076,6 +1079,7 @@ class AsyncHawser:
             "limit": step_limit,
             "schema": schema,
             "migrations": migrations or {},
+            "stored_votes": stored_votes,
         }
         options["check"] = check and (lambda state: _LoopBridge(loop).call(check, state))
         options["prepare"] = prepare and (

@@ -15,13 +15,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Self, TypeVar, overload
 
+from .._agents.prepare import TxnRequest
 from .._agents.question import Questions
 from .._agents.registry import Registration, Service
 from .._agents.run import Runner, Turn, is_transient
 from .._agents.serve import ServeTurn
 from .._agents.step_call import StepCall
 from .._agents.transact import TIMEOUT, Committed, TxnInfo, show_transaction, transact
-from .._agents.votes import TxnRequest
 from .._agents.worker import GRACE, STEP_LIMIT, Worker
 from .._base.errors import Invalid
 from .._base.setting import parse_addresses
@@ -431,6 +431,7 @@ class Hawser:
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
         prepare: Callable[[S, TxnRequest], S | None] | None = None,
+        stored_votes: bool = False,
         checks: Checks | None = None,
         failover: bool = True,
         wait_for_resolution: bool = False,
@@ -466,8 +467,11 @@ class Hawser:
                 The agent then rolls back to the newest version that ``check`` accepts.
             prepare: Votes in transactions (:meth:`Hawser.transact`), between steps and while a step
                 waits. It changes a copy of the state or returns the next state, or raises
-                :class:`VoteNo`. It may be called more than once for a transaction, and must change
-                nothing else.
+                :class:`VoteNo`. It may be called more than once for a transaction, also with a
+                state that never commits, and must change nothing else.
+            stored_votes: Store each vote in the cluster, which is slower. ``prepare`` then gets
+                no result of an undecided transaction, and a yes outlasts this process. Set it if
+                ``prepare`` calls a service.
             checks: Health checks of this process, by name; see :class:`Check`.
             failover: Whether a healthy standby takes over if a check fails or a step hangs.
             wait_for_resolution: Whether to wait when a step raises :class:`EffectUnknown`, and to
@@ -485,6 +489,7 @@ class Hawser:
         options: dict[str, Any] = {
             "check": check,
             "prepare": prepare,
+            "stored_votes": stored_votes,
             "health": health,
             "wait_for_resolution": wait_for_resolution,
         }
@@ -516,6 +521,7 @@ class Hawser:
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
         prepare: Callable[[S, TxnRequest], S | None] | None = None,
+        stored_votes: bool = False,
         stop: threading.Event | None = None,
         grace: float = GRACE,
     ) -> None:
@@ -551,8 +557,10 @@ class Hawser:
             schema: The name of the state's format, which is stored with each version.
             migrations: A function for each older schema, which converts a state to ``schema``.
             check: Validates a restored state, as in :meth:`Hawser.run`.
-            prepare: Votes in transactions, as in :meth:`Hawser.run`. A transaction wakes its idle
-                participants for their votes, which cause no step and ignore the agents' limits.
+            prepare: Votes in transactions, as in :meth:`Hawser.run`. Idle agents vote too. Their
+                votes cause no step, and ignore the agents' limits.
+            stored_votes: Store each vote in the cluster, as in :meth:`Hawser.run`. Each vote of an
+                idle agent then needs a claim.
             stop: Set this event to stop. ``KeyboardInterrupt`` stops in the same way, and is then
                 raised.
             grace: The seconds that running steps get to finish after a stop.
@@ -577,6 +585,7 @@ class Hawser:
             grace,
             check=check,
             prepare=prepare,
+            stored_votes=stored_votes,
             **options,
         )
         worker.run((stop or threading.Event()).is_set)

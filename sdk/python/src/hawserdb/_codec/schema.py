@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._base.errors import HawserError, Invalid, Unavailable
 from .._base.transient import is_transient
@@ -16,6 +16,14 @@ from . import state as _state
 from .unknown import UnknownFields
 
 Migrations = Mapping[str, Callable[[Any], Any]]
+
+
+class Format(NamedTuple):
+    """The fields of a :class:`Version` that are needed to decode its state."""
+
+    number: int
+    schema: str
+    content_type: str
 
 
 def is_blank(version: Version) -> bool:
@@ -37,7 +45,7 @@ class StateSchema:
         return _state.decode(data, self.content_type, self.kind)
 
     def restore(
-        self, agent: str, version: Version, data: bytes, migrations: Migrations
+        self, agent: str, version: Version | Format, data: bytes, migrations: Migrations
     ) -> tuple[bytes, Any, UnknownFields]:
         """Migrate and validate the data of a version.
 

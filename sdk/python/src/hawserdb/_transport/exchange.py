@@ -321,6 +321,9 @@ def _error_of(answer: Answer) -> HawserError:
     code, _, rest = answer._fields.get("hawser-error", "").partition("; retry=")
     if rest:  # the response to HEAD has no body
         return from_problem({"code": code, "retry": rest})
+    if answer.status == 307 and "cluster-id" in answer._fields:
+        # A node redirects an unknown route if it has routes below that path.
+        return from_problem({"code": "unimplemented", "detail": "this node has no such route"})
     text = answer.body[:200].decode("utf-8", "replace")
     return OutcomeUnknown(
         f"status {answer.status} from a server that is not a Hawser node: {text!r}"
