@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Hawser, type ServeStep } from "../src/index.js";
 import { startCluster } from "../src/testing.js";
+import { ClusterClock } from "../src/transport/clock.js";
 import { until } from "./relay.js";
 
 const day = 86_400_000;
@@ -44,4 +45,21 @@ test("sleepFor counts from an advance of the test clock during the step, and a l
     stop.abort();
     await served;
   }
+});
+
+test("the estimate is current only after a recent report, without a suspension or a test clock", (t) => {
+  let [steady, wall] = [0, 1_000_000];
+  t.mock.method(performance, "now", () => steady);
+  t.mock.method(Date, "now", () => wall);
+  const clock = new ClusterClock(() => Promise.reject(new Error("no request is expected")));
+  const isCurrentAfter = (running: number, suspended: number) => {
+    clock.observe(wall, steady);
+    steady += running;
+    wall += running + suspended;
+    return clock.isCurrent;
+  };
+  assert.equal(clock.isCurrent, false);
+  assert.deepEqual([isCurrentAfter(5000, 0), isCurrentAfter(60_000, 0), isCurrentAfter(10, 3000)], [true, false, false]);
+  clock.observeHeaders(new Headers({ "Test-Clock": String(wall) }), steady);
+  assert.equal(isCurrentAfter(0, 0), false);
 });

@@ -7,6 +7,8 @@ import type { Answer } from "./call.js";
 
 const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
 const resolution = 1; // ms; nodes truncate the times that they report
+const maxAge = 10_000; // ms for which a report makes the estimate current
+const maxSkew = 50; // ms by which the host's two clocks may diverge meanwhile
 
 /**
  * Estimates the cluster's time without a request. The responses to claims report the time, and the monotonic clock
@@ -20,6 +22,8 @@ export class ClusterClock {
   #origin: number | undefined;
   /** When a report last raised the estimate. */
   #raisedAt = Number.NEGATIVE_INFINITY;
+  /** The host's monotonic time and wall time at the last report. */
+  #reported: [steady: number, wall: number] | undefined;
 
   /** `status` requests the cluster's status. */
   constructor(status: () => Promise<Answer>) {
@@ -28,6 +32,16 @@ export class ClusterClock {
 
   /** Returns the estimate in ms since 1970. Before the first report, it returns the host's time. */
   readonly now = (): number => (this.#origin === undefined ? Date.now() : this.#origin + performance.now());
+
+  /**
+   * Whether the estimate is exact enough for a deadline. That needs a recent report, no test clock, and no suspension of
+   * the host since, during which its monotonic clock stops.
+   */
+  get isCurrent(): boolean {
+    if (!this.#reported || this.isTest) return false;
+    const age = performance.now() - this.#reported[0];
+    return age < maxAge && Math.abs(Date.now() - this.#reported[1] - age) < maxSkew;
+  }
 
   /** Returns the estimate, including every jump of a test clock so far. It never rejects. */
   readonly read = async (): Promise<number> => {
@@ -47,6 +61,7 @@ export class ClusterClock {
   observe(time: number | undefined, since: number): void {
     if (!time) return;
     const local = performance.now();
+    if (Number.isFinite(since)) this.#reported = [local, Date.now()];
     if (this.#origin === undefined || this.#origin < time - local) {
       this.#origin = time - local;
       this.#raisedAt = local;
