@@ -7,6 +7,7 @@
  * @module
  */
 
+export { type TxnRequest, VoteNo } from "./agents/prepare.js";
 export type { Instance, RegisterOptions, Registration, Service } from "./agents/registry.js";
 export { type Done, done, type RunOptions, type Step, type Turn } from "./agents/run.js";
 export type { ServeOptions, ServeStep, ServeTurn } from "./agents/serve.js";
@@ -20,7 +21,6 @@ export type {
   TxnInfo,
   TxnParticipant,
 } from "./agents/transact.js";
-export { type TxnRequest, VoteNo } from "./agents/votes.js";
 export { HawserError, hasCode, NotDone, type Retry } from "./base/errors.js";
 export type { CreateOptions, TagOptions } from "./base/tags.js";
 export type { AgentInfo, Change, Diff, Version, VersionRef } from "./base/version.js";

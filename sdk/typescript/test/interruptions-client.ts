@@ -35,7 +35,10 @@ function count(name: string): number {
 
 const outage = () => Object.assign(new Error("the service is down"), { transient: true });
 
-function runOnce(step: (turn: Turn<State>) => unknown, options: Pick<RunOptions<State>, "prepare"> = {}): Promise<State> {
+function runOnce(
+  step: (turn: Turn<State>) => unknown,
+  options: Pick<RunOptions<State>, "prepare" | "storedVotes"> = {},
+): Promise<State> {
   const counted = async (turn: Turn<State>) => {
     count("step");
     await step(turn);
@@ -143,6 +146,7 @@ const functions: Record<string, () => Promise<unknown>> = {
   withdraw_question: () => runOnce((turn) => (turn as Turn<State> & Asker).withdrawQuestion("p", question)),
   vote: () =>
     runOnce((turn) => turn.receive(), {
+      storedVotes: true,
       prepare(state, request) {
         const amount = request.json<number>();
         if (amount < 0) throw new VoteNo("the amount is negative");
@@ -166,7 +170,7 @@ const functions: Record<string, () => Promise<unknown>> = {
       stop.abort();
     };
     const prepare: RunOptions<State>["prepare"] = ({ n }, request) => ({ n: n + request.json<number>() });
-    const options = { start: { n: 0 }, prepare, ttl, signal: stop.signal, grace: timeout };
+    const options = { start: { n: 0 }, prepare, storedVotes: true, ttl, signal: stop.signal, grace: timeout };
     return db.serve<State>("a", step, options);
   },
   crowd: () =>

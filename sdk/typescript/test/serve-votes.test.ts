@@ -6,7 +6,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { ClientRequest } from "node:http";
 import { after, before, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pollDelay } from "../src/agents/votes.js";
+import { pollDelay } from "../src/agents/stored-votes.js";
 import { type Agent, done, Hawser, type ServeOptions, type ServeStep, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { useLongLeases } from "./leases.js";
@@ -67,32 +67,34 @@ function neverPollLate(t: TestContext) {
   t.after(() => Object.assign(pollDelay, { ms }));
 }
 
-test("sleeping agents vote with one slot, and keep their timers", async () => {
-  const wake = { queue: "sleep", at: Date.now() + 3_600_000 };
-  const all = await Promise.all([0, 1, 2, 3].map((n) => account(`sleep/${n}`, { wake })));
-  await using _ = serving("sleep");
-  await transact(all);
-  await assert.rejects(transact(all, "no"), /refused/);
-  for (const agent of all) {
-    assert.deepEqual(await stateOf(agent), ["paid"]);
-    assert.equal((await agent.show()).version?.labels["hawser.wake"], String(wake.at));
-  }
-});
+for (const [queue, storedVotes] of Object.entries({ memory: false, stored: true }))
+  test(`sleeping agents vote with one slot, and keep their timers: ${queue}`, async () => {
+    const wake = { queue, at: Date.now() + 3_600_000 };
+    const all = await Promise.all([0, 1, 2, 3].map((n) => account(`${queue}/${n}`, { wake })));
+    await using _ = serving(queue, { storedVotes });
+    await transact(all);
+    await assert.rejects(transact(all, "no"), /refused/);
+    for (const agent of all) {
+      assert.deepEqual(await stateOf(agent), ["paid"]);
+      assert.equal((await agent.show()).version?.labels["hawser.wake"], String(wake.at));
+    }
+  });
 
-test("served steps that pay each other finish with one slot", async (t) => {
-  neverPollLate(t);
-  const all = await Promise.all([0, 1, 2, 3].map((n) => account(`ring/${n}`)));
-  for (const [n, agent] of all.entries()) await agent.send(`ring/${(n + 1) % all.length}`);
-  await using _ = serving("ring");
-  for (const agent of all) await until(async () => (await stateOf(agent)).includes("booked"));
-  for (const agent of all) assert.equal((await stateOf(agent)).length, 3);
-});
+for (const [ring, storedVotes] of Object.entries({ "memory-ring": false, "stored-ring": true }))
+  test(`served steps that pay each other finish with one slot: ${ring}`, async (t) => {
+    neverPollLate(t);
+    const all = await Promise.all([0, 1, 2, 3].map((n) => account(`${ring}/${n}`)));
+    for (const [n, agent] of all.entries()) await agent.send(`${ring}/${(n + 1) % all.length}`);
+    await using _ = serving(ring, { storedVotes });
+    for (const agent of all) await until(async () => (await stateOf(agent)).includes("booked"));
+    for (const agent of all) assert.equal((await stateOf(agent)).length, 3);
+  });
 
-test("a served agent commits every transaction of a burst", async () => {
+test("a served agent with stored votes commits every transaction of a burst", async () => {
   const agent = await account("burst/a");
   const calls = [0, 1, 2, 3].map(() => transact([agent]));
   await until(async () => ((await agent.db.call("GET", "votes/burst/a")).json() as { queued?: number }).queued === 4);
-  await using _ = serving("burst", { concurrency: 2 });
+  await using _ = serving("burst", { concurrency: 2, storedVotes: true });
   await Promise.all(calls);
   assert.equal((await stateOf(agent)).length, 4);
 });
@@ -146,7 +148,7 @@ test("a timeout names why a served agent cannot vote", async () => {
     [await account("why/a"), "the agent is quarantined"],
     [await account("why/b", { schema: "newer" }), "its state cannot be decoded"],
   ]);
-  await hawser.agent("recovery/why/a").save({ quarantined: true });
+  await hawser.call("PUT", "quarantine/why/a", { body: JSON.stringify({ reason: "it spends too much" }) });
   await using _ = serving("why");
   // On a busy machine, the worker may miss a transaction.
   for (const [agent, reason] of reasons)
@@ -172,7 +174,7 @@ test("a served step may wait while its state is not JSON, as it could when serve
   assert.deepEqual(await stateOf(agent), ["hello", "paid"]);
 });
 
-test("short served steps ask for votes once, and keep their connections", async (t) => {
+test("short served steps ask for stored votes once, and keep their connections", async (t) => {
   neverPollLate(t);
   for (let n = 0; n < 100; n++) await hawser.agent(`short/${n % 50}`).send("hello", { create: true });
   const requests: ClientRequest[] = [];
@@ -181,7 +183,7 @@ test("short served steps ask for votes once, and keep their connections", async 
   t.after(() => unsubscribe("http.client.request.start", record));
   let steps = 0;
   {
-    await using _ = serving("short", {}, async (turn) => {
+    await using _ = serving("short", { storedVotes: true }, async (turn) => {
       if (await turn.receive()) steps++;
     });
     await until(() => steps === 100, 120);
@@ -212,12 +214,12 @@ for (const wait of ["long", "momentary"])
     assert.deepEqual(await stateOf(agent), ["paid", "stepped"]);
   });
 
-test("a served agent votes between two steps", async (t) => {
+test("a served agent with stored votes votes between two steps", async (t) => {
   neverPollLate(t);
   const agent = await account("between/a");
   for (const text of ["first", "second"]) await agent.send(text);
   let call: Promise<unknown> | undefined;
-  await using _ = serving("between", {}, async (turn) => {
+  await using _ = serving("between", { storedVotes: true }, async (turn) => {
     const text = String((await turn.receive())?.json());
     turn.state.push(text);
     if (call) return;
@@ -229,22 +231,23 @@ test("a served agent votes between two steps", async (t) => {
   assert.deepEqual(await stateOf(agent), ["first", "paid", "second"]);
 });
 
-test("served steps and votes share one grace period", async (t) => {
-  const [stepping, voting] = [await account("grace/a"), await account("grace/b")];
-  await stepping.send("hello");
-  const grace = 777;
-  let hanging = 0;
-  const hang = () => new Promise<undefined>(() => hanging++);
-  const worker = serving("grace", { grace, prepare: hang }, hang);
-  const call = transact([voting]);
-  await until(() => hanging === 2);
-  const timers = t.mock.method(globalThis, "setTimeout");
-  await worker[Symbol.asyncDispose]();
-  const periods = timers.mock.calls.filter(({ arguments: [, ms = 0] }) => ms > grace - 50 && ms <= grace);
-  assert.ok(periods.length <= 1, `${periods.length} grace periods`);
-  await using _ = serving("grace", {}, async (turn) => void (await turn.receive()));
-  await call; // the stop has released the vote claim
-});
+for (const [prefix, storedVotes] of Object.entries({ "memory-grace": false, "stored-grace": true }))
+  test(`served steps and votes share one grace period: ${prefix}`, async (t) => {
+    const [stepping, voting] = [await account(`${prefix}/a`), await account(`${prefix}/b`)];
+    await stepping.send("hello");
+    const grace = 777;
+    let hanging = 0;
+    const hang = () => new Promise<undefined>(() => hanging++);
+    const worker = serving(prefix, { grace, storedVotes, prepare: hang }, hang);
+    const call = transact([voting]);
+    await until(() => hanging === 2);
+    const timers = t.mock.method(globalThis, "setTimeout");
+    await worker[Symbol.asyncDispose]();
+    const periods = timers.mock.calls.filter(({ arguments: [, ms = 0] }) => ms > grace - 50 && ms <= grace);
+    assert.ok(periods.length <= 1, `${periods.length} grace periods`);
+    await using _ = serving(prefix, { storedVotes }, async (turn) => void (await turn.receive()));
+    await call; // the stop has given up the vote
+  });
 
 test("a served step whose state is not JSON cannot take part in its own transaction, and learns why", async () => {
   const agent = await account("unfit/a");

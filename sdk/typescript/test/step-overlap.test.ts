@@ -138,6 +138,7 @@ test("health shows a warning", async () => {
 test("queued transactions precede each step, and later ones wait", async () => {
   const calls: Promise<unknown>[] = [];
   const seen: number[] = [];
+  let hasDecision = () => false;
   async function enqueue(count: number): Promise<void> {
     for (let i = 0; i < count; i++) {
       const id = `queued-${calls.length}`;
@@ -146,12 +147,19 @@ test("queued transactions precede each step, and later ones wait", async () => {
     }
   }
   async function count(votes: number): Promise<number> {
-    if (votes === 5) await enqueue(1); // the last vote of the second round
+    if (votes !== 5) return votes + 1;
+    // This is the last vote of the second round. The next transaction begins after the round's first decision.
+    await until(hasDecision);
+    const decided = hawser.clock.now();
+    await until(() => hawser.clock.now() > decided + 20);
+    await enqueue(1);
     return votes + 1;
   }
   const step: Step<number> = async (turn) => {
     if (seen.push(turn.state) === 1) {
       await turn.wait(); // returns, because transactions have changed the restored state
+      const { head } = turn.agent;
+      hasDecision = () => turn.agent.head > head;
       await enqueue(3);
     }
     return turn.state === 7 ? done : undefined;
@@ -163,19 +171,19 @@ test("queued transactions precede each step, and later ones wait", async () => {
   assert.deepEqual([...new Set(seen)], [3, 6, 7]);
 });
 
-test("a step stops waiting for its transaction when the claim ends", async () => {
-  const leases: string[] = [];
-  let steps = 0;
-  async function count(votes: number): Promise<number> {
-    for (const lease of leases.splice(0)) await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
-    return votes + 1;
-  }
-  const step: Step<number> = async (turn) => {
-    if (steps++ === 0) {
-      leases.push(turn.agent.hold.lease);
-      await turn.transact({ fenced: 1 }, { timeout });
+for (const [name, storedVotes] of Object.entries({ memory: false, stored: true }))
+  test(`a step stops waiting for its transaction when the claim ends: ${name}`, async () => {
+    const leases: string[] = [];
+    let steps = 0;
+    async function count(votes: number): Promise<number> {
+      for (const lease of leases.splice(0)) await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
+      return votes + 1;
     }
-    return done;
-  };
-  assert.equal(await hawser.run("fenced", step, { start: 0, prepare: count, ttl: 30_000, log: () => {} }), 1);
-});
+    const step: Step<number> = async (turn) => {
+      if (steps++ === 0) leases.push(turn.agent.hold.lease);
+      // A transaction without a record ends with its step's claim, so the repeat must begin it again.
+      if (steps === 1 || !storedVotes) await turn.transact({ [name]: 1 }, { timeout });
+      return done;
+    };
+    assert.equal(await hawser.run(name, step, { start: 0, prepare: count, storedVotes, ttl: 30_000, log: () => {} }), 1);
+  });

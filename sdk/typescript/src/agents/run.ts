@@ -10,9 +10,9 @@ import { type CreateOptions, checkedCreation } from "../base/tags.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
 import { finished, isFinished, type Version } from "../base/version.js";
 import type { IfChanged, Recorded } from "../codec/recorded.js";
-import { decodeState, isBlank, restore, verify } from "../codec/schema.js";
+import { decodeState, isBlank, restore } from "../codec/schema.js";
 import { type Encoded, encode } from "../codec/state.js";
-import { UnknownFields } from "../codec/unknown.js";
+import type { UnknownFields } from "../codec/unknown.js";
 import type { Hold } from "../leases/lease.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
 import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
@@ -26,16 +26,15 @@ import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
 import { reportStepError } from "../workers/step-error.js";
-import { ChangedFields } from "./changed-fields.js";
+import { keepVoting } from "./claimed-votes.js";
 import { Conflicts, type StepSave } from "./conflicts.js";
-import { comparable } from "./overlap.js";
-import { type Origins, placesOf, trace, unchangedMembers } from "./parts.js";
+import { preparer, type TxnRequest } from "./prepare.js";
 import { answerTo, Questions } from "./question.js";
-import { outsideSteps, StepAttempt, type StepHistory } from "./step-attempt.js";
+import { StepAttempt, type StepHistory } from "./step-attempt.js";
 import { StepCommits } from "./step-commits.js";
 import { StepWarnings, skippedCommit } from "./step-warnings.js";
 import { type NewVersions, type TransactOnceOptions, type TransactOptions, type TransactResult, transact } from "./transact.js";
-import { overtaken, type TxnRequest, Voter } from "./votes.js";
+import { overtaken, Voter } from "./votes.js";
 
 export { isTransient };
 
@@ -98,10 +97,16 @@ export interface RunOptions<S> extends HealthOptions {
   check?: (state: NoInfer<S>) => unknown;
   /**
    * Votes in transactions (`Hawser.transact`), between steps and while a step waits. It changes a copy of the state
-   * or returns the next state, or throws `VoteNo`. It may be called more than once, and must change nothing else.
+   * or returns the next state, or throws `VoteNo`. It may be called more than once, also on a state that never
+   * commits, and must change nothing else.
    */
   // biome-ignore lint/suspicious/noConfusingVoidType: `prepare` returns nothing if it changes the state in place
   prepare?: (state: NoInfer<S>, request: TxnRequest) => Promise<NoInfer<S> | void> | NoInfer<S> | void;
+  /**
+   * Stores each vote, for a `prepare` that calls a service. `prepare` then sees no state of an undecided transaction,
+   * and a yes binds the agent's next owner. The agent votes in one transaction at a time, which is much slower.
+   */
+  storedVotes?: boolean;
   /**
    * The format of the states that the steps produce, such as `research/2`. A state with another
    * schema is rejected unless `migrations` converts it.
@@ -148,7 +153,6 @@ export interface RunOptions<S> extends HealthOptions {
 const minBackoff = 50;
 const maxBackoff = 3000;
 const pollEvery = 1000; // ms between two polls of an unknown effect
-const prepareTimeout = 30_000; // ms; keeps a hung `prepare` from blocking the steps
 const maxReason = 80; // max characters of an error message in a health report
 
 /** Thrown when this process may no longer own the agent. */
@@ -679,7 +683,7 @@ export class Runner<S> {
     const { detector } = this.monitor;
     detector.own(...own.hold.epochs);
     this.voter = await this.newVoter(own);
-    this.voter?.start();
+    if (this.voter) void keepVoting(this.voter, this.options);
     for (;;) {
       await this.betweenSteps(own, async () => {});
       this.options.signal?.throwIfAborted();
@@ -754,38 +758,14 @@ export class Runner<S> {
     const { schema } = this.options;
     if (!prepare) return undefined;
     await this.#ensureVersion(own);
-    const change = async (before: Encoded, request: TxnRequest, isTraced: boolean): Promise<[Encoded, Origins]> => {
-      const [state, unknown] = [this.#decode(before), this.#unknown && this.#newUnknown()];
-      unknown?.find(before, state);
-      const places = isTraced && this.#isInPlace(state, before, unknown) ? placesOf(state) : undefined;
-      const prepared = Promise.resolve(outsideSteps(() => prepare(state, request)));
-      const result = await unlessAborted(prepared, AbortSignal.timeout(prepareTimeout));
-      if (result !== undefined && state !== null && typeof result !== typeof state) {
-        throw new TypeError(`prepare must return the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
-      }
-      const next = result === undefined ? state : result;
-      const encoded = unknown?.add(encode(next), next) ?? encode(next);
-      const restored = this.#decode(encoded);
-      const origins = places && this.#isInPlace(restored, encode(next)) ? trace(places, next) : new Map();
-      await verify(restored, this.options);
-      return [encoded, isTraced && origins.size === 0 ? unchangedMembers(comparable(before), comparable(encoded)) : origins];
-    };
     return new Voter(own, this.saved, {
-      change,
+      prepare: preparer(prepare, this.options, this.#unknown !== undefined),
       decode: (state) => this.#decode(state),
       unknown: this.#unknown,
       log: (text) => this.#log(text),
       warn: this.warn,
       schema,
     });
-  }
-
-  /** Reports whether decoding has left every part of a state at its path. The option `parse` may sort a list. */
-  #isInPlace(decoded: S, stored: Encoded, unknown?: UnknownFields): boolean {
-    if (!this.options.parse) return true;
-    const changed = new ChangedFields();
-    changed.add(comparable(stored), comparable(unknown?.add(encode(decoded), decoded) ?? encode(decoded)));
-    return changed.isEmpty;
   }
 
   /** Runs a pause between steps, during which transactions may change the saved state. */
@@ -830,10 +810,6 @@ export class Runner<S> {
     this.#unknown = unknown;
     this.#restored = this.options.check ? undefined : [encoded, state];
     return encoded;
-  }
-
-  #newUnknown(): UnknownFields {
-    return new UnknownFields((state) => this.#decode(state));
   }
 
   /** Returns the saved state, as any other process would restore it. */

@@ -19,12 +19,15 @@ import { unlessAborted } from "../tasks/waits.js";
 import { claimDue, type DueOptions, type Grant, type Slot } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
 import { reportStepError } from "../workers/step-error.js";
+import { keepVoting } from "./claimed-votes.js";
 import type { Conflicts } from "./conflicts.js";
 import { FullInboxes, InboxStillFull } from "./full-inbox.js";
 import { StepConflict } from "./overlap.js";
+import { failureText, VoteNo } from "./prepare.js";
 import { maxConsumed } from "./question.js";
 import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
-import { failureText, VoteNo } from "./votes.js";
+import { voteForPrefix } from "./served-votes.js";
+import { StoredVotes } from "./stored-votes.js";
 
 /** The context of one step of `Hawser.serve`: a `Turn` with a wake time. */
 export interface ServeTurn<S> extends Omit<Turn<S>, "receive"> {
@@ -52,7 +55,7 @@ export type ServeStep<S> = (turn: ServeTurn<S>) => ReturnType<Step<S>>;
 
 /** Options for `Hawser.serve`. */
 export interface ServeOptions<S>
-  extends Pick<RunOptions<S>, "start" | "parse" | "check" | "schema" | "migrations" | "ttl" | "prepare"> {
+  extends Pick<RunOptions<S>, "start" | "parse" | "check" | "schema" | "migrations" | "ttl" | "prepare" | "storedVotes"> {
   /** The number of agents that this call runs at a time. With `prepare`, as many more may vote. Default: 100. */
   concurrency?: number;
   /**
@@ -83,7 +86,7 @@ const unfinishedLabel = "hawser.unfinished";
 const unfinishedMessageLabel = "hawser.unfinished-message";
 /** The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures. */
 const retriesLabel = "hawser.retries";
-/** The labels that a vote copies from the previous version. */
+/** The labels that a stored vote copies from the previous version. */
 const votedLabels = [...keptLabels, wakeLabel, unfinishedLabel, unfinishedMessageLabel, retriesLabel];
 /** The topic of the agents that transactions wait for. */
 const votesTopic = "hawser.votes";
@@ -125,25 +128,38 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
-  const claim = options.prepare ? claimStepsAndVotes : claimDue;
-  await idle.running(() => claim(db, { prefix, ttl, concurrency, signal, graceLeft, onError, onDeclined, handle }));
+  const due = { prefix, ttl, concurrency, signal, graceLeft, onError, onDeclined, handle };
+  const { prepare, storedVotes } = options;
+  if (!prepare) return idle.running(() => claimDue(db, due));
+  const vote = (stop: AbortSignal) => {
+    const claim = (until: AbortSignal) => claimVotes(db, due, until, stop);
+    return storedVotes ? claim(stop) : voteForPrefix(db, { ...runOptions, prepare, ttl }, due, stop, claim);
+  };
+  await idle.running(() => claimAndVote(db, due, vote));
 }
 
-/** Like `claimDue`, and also claims agents for their votes, with separate slots. If one loop fails, both end. */
-async function claimStepsAndVotes(db: StoreConnection, options: DueOptions): Promise<void> {
+/** Like `claimDue`, and also runs `vote` until the last step has ended. If one loop fails, both end. */
+async function claimAndVote(db: StoreConnection, options: DueOptions, vote: (stop: AbortSignal) => Promise<void>): Promise<void> {
   const [stepping, voting] = [new AbortController(), new AbortController()];
   const stop = () => stepping.abort();
   if (options.signal?.aborted) return;
   options.signal?.addEventListener("abort", stop);
-  // A grant has another reason if the agent's own label names the topic.
-  const handle: DueOptions["handle"] = async (grant, slot) => (grant.reason === "vote" ? options.handle(grant, slot) : maxDelay);
   const loops = [
     claimDue(db, { ...options, signal: stepping.signal }).finally(() => voting.abort()), // the last step may wait for a vote
-    claimDue(db, { ...options, signal: voting.signal, topic: votesTopic, handle }).finally(stop),
+    vote(voting.signal).finally(stop),
   ];
   await Promise.allSettled(loops);
   options.signal?.removeEventListener("abort", stop);
   await Promise.all(loops);
+}
+
+/** Claims agents for their stored votes, with separate slots, until `signal` aborts. `stop` begins the grace period. */
+function claimVotes(db: StoreConnection, options: DueOptions, signal: AbortSignal, stop: AbortSignal): Promise<void> {
+  // A grant has another reason if the agent's own label names the topic.
+  const handle: DueOptions["handle"] = async (grant, slot) => (grant.reason === "vote" ? options.handle(grant, slot) : maxDelay);
+  const isSwitching = () => signal.aborted && !stop.aborted;
+  const graceLeft = () => (isSwitching() ? undefined : options.graceLeft?.()) ?? Number.POSITIVE_INFINITY;
+  return claimDue(db, { ...options, signal, topic: votesTopic, handle, graceLeft });
 }
 
 function pick(labels: Record<string, string>, names: string[]): Record<string, string> {
@@ -330,7 +346,7 @@ class DueRunner<S> extends Runner<S> {
     if (earlier?.step === this.#stepId) this.history.conflicts = earlier.conflicts;
   }
 
-  /** Runs one round of votes, and no step. */
+  /** Runs one round of stored votes, and no step. */
   async #vote(mayWait: () => boolean): Promise<undefined> {
     const own = this.#own;
     const { version } = this.#grant;
@@ -340,7 +356,7 @@ class DueRunner<S> extends Runner<S> {
     this.saved = hasFinished ? encode(start) : await this.restore(own, version);
     this.voter = await this.newVoter(own, hasFinished ? refuseAsFinished : prepare);
     this.#keepInVotes(version.labels);
-    await this.voter?.voteOnDemand(mayWait, stepLimit);
+    if (this.voter) await new StoredVotes(this.voter).voteOnDemand(mayWait, stepLimit);
     return undefined;
   }
 
@@ -370,7 +386,7 @@ class DueRunner<S> extends Runner<S> {
     own.hold.progress();
     this.voter = await this.newVoter(own);
     this.#keepInVotes(version.labels);
-    this.voter?.start({ isServed: true });
+    if (this.voter) void keepVoting(this.voter, { ...this.options, isServed: true });
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
     this.#recallConflicts();
     for (

@@ -15,7 +15,6 @@ import { type Conflicts, isProgress, type StepCall, type StepSave } from "./conf
 import { Occurrences } from "./occurrences.js";
 import type { StepCommits } from "./step-commits.js";
 import { type Commit, clusterStatus, type Initiator, type TxnCall } from "./transact.js";
-import type { Voter } from "./votes.js";
 
 /** The attempt in which the caller runs. It is undefined in a runtime without `node:async_hooks`. */
 const current: AsyncLocalStorage<StepAttempt | undefined> | undefined =
@@ -36,7 +35,7 @@ interface StepTurn {
   readonly agent: Owned;
   readonly consumed: Message[];
   readonly output: TurnStream;
-  readonly voter: Voter | undefined;
+  readonly voter: { expectRequest(call: Promise<unknown>): void } | undefined;
   checkConflict(): void;
 }
 

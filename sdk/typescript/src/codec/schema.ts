@@ -56,7 +56,7 @@ export async function verify<S>(state: S, { check }: StateOptions<S>): Promise<v
  */
 export async function restore<S>(
   agent: string,
-  { version, schema }: Version,
+  { version, schema }: Pick<Version, "version" | "schema">,
   { data, type }: Encoded,
   options: StateOptions<S>,
 ): Promise<{ encoded: Encoded; state: S; unknown: UnknownFields | undefined }> {

@@ -40,6 +40,7 @@ export function isJson(type: string): boolean {
 
 /** Reports whether two states have the same bytes. */
 export function isSame({ data: a }: Encoded, { data: b }: Encoded): boolean {
+  if (a === b) return true;
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
   return true;
