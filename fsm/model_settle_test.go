@@ -79,11 +79,19 @@ func (m *model) reserveRevision() {
 	m.reserved = 1
 }
 
+// addNotes shows the noted yes votes, unless every vote would then be a yes.
 func (t *modelTxn) addNotes(notes []twophase.Note) {
+	noted := slices.Clone(t.participants)
 	for _, n := range notes {
-		if p := &t.participants[n.Participant]; n.HasAgreed && p.vote == hawser.VoteNone {
+		if p := &noted[n.Participant]; n.HasAgreed && p.vote == hawser.VoteNone {
 			p.vote = hawser.VoteYes
 			p.quiet = true
+		}
+	}
+	for _, p := range noted {
+		if p.vote != hawser.VoteYes {
+			copy(t.participants, noted)
+			return
 		}
 	}
 }
