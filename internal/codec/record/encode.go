@@ -160,14 +160,15 @@ func (c Content) DecodeFrom(r io.Reader, spare []byte, limit int64) ([]byte, err
 	}
 	sum := crc32.New(castagnoli)
 	data := io.TeeReader(r, sum)
-	out := bytes.NewBuffer(spare[:0])
+	state := spare[:c.Size]
 	var err error
 	if c.Encoding == Raw {
-		_, err = io.CopyN(out, data, int64(c.Size))
-		if errors.Is(err, io.EOF) {
-			err = corrupt("got %d bytes, expected %d", out.Len(), c.Size)
+		var n int
+		n, err = io.ReadFull(data, state) // a bytes.Buffer would double its size to read the last bytes
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			err = corrupt("got %d bytes, expected %d", n, c.Size)
 		}
-	} else if err = zframe.UnpackTo(out, data, c.Size); err != nil {
+	} else if err = zframe.UnpackTo(bytes.NewBuffer(state[:0]), data, c.Size); err != nil {
 		err = corruptFrame(err)
 	}
 	if err != nil {
@@ -179,5 +180,5 @@ func (c Content) DecodeFrom(r io.Reader, spare []byte, limit int64) ([]byte, err
 	if sum.Sum32() != c.CRC32C {
 		return nil, corrupt("checksum is %08x, expected %08x", sum.Sum32(), c.CRC32C)
 	}
-	return out.Bytes(), nil
+	return state, nil
 }
