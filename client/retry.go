@@ -68,8 +68,8 @@ type progress struct {
 	maybeExecuted bool
 	// responded is set if a node has responded to an attempt.
 	responded bool
-	// isNodeSlow is set if the latest attempt that was sent timed out at a node that answers probes.
-	isNodeSlow bool
+	// busy lists the endpoints whose nodes were answering while their latest attempt timed out.
+	busy []*endpoint
 	// stalled is set if an attempt to upload a state timed out.
 	stalled bool
 	// reconnected is set if an attempt failed on a connection that the client has replaced.
@@ -225,9 +225,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	v := classify(err, at.peer.Addr != nil && !at.unfinished)
 	code := hawser.CodeOf(v.err)
 	cl.maybeExecuted = cl.maybeExecuted || met && v.executed && cl.kind != readOnly
-	if isTimeout := code == hawser.CodeDeadline || budget.Err() != nil; met || !isTimeout {
-		cl.isNodeSlow = isTimeout && time.Since(e.lastReceived()) < 2*probeInterval
-	}
+	cl.noteBusy(e, began, met, code == hawser.CodeDeadline || budget.Err() != nil)
 	cl.permit.late = code == hawser.CodeOverloaded && !isAgentRateLimit(v.err)
 	if took >= cl.order.timeout-responseMargin {
 		e.timeout.Missed(cl.order.timeout)
@@ -261,6 +259,20 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	}
 	cl.verdict = v
 	return callFailed
+}
+
+// noteBusy updates cl.busy after a failed attempt at e that started at began. met is false if the attempt
+// sent no request.
+func (cl *call) noteBusy(e *endpoint, began time.Time, met, isTimeout bool) {
+	received := e.lastReceived()
+	isAnswering := received.After(began) || (met && time.Since(received) < 2*probeInterval)
+	if isTimeout && !met && !isAnswering {
+		return // the attempt may have been too short to learn anything
+	}
+	cl.busy = slices.DeleteFunc(cl.busy, func(other *endpoint) bool { return other == e })
+	if isTimeout && isAnswering {
+		cl.busy = append(cl.busy, e)
+	}
 }
 
 // headerArrived sets the client's clock from the first message of a stream. When the stream ends, the
@@ -405,7 +417,7 @@ func (cl *call) hasTimedOutAtNode() bool {
 	if cl.responded { // a node can report the timeout itself
 		return hawser.CodeOf(cl.last) == hawser.CodeDeadline && hawser.ReasonOf(cl.last) == ""
 	}
-	return cl.isNodeSlow
+	return len(cl.busy) > 0
 }
 
 // isSettled reports whether the call's final error is definite, even though an earlier attempt had

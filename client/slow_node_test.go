@@ -7,10 +7,12 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
@@ -53,4 +55,26 @@ func TestRead_TimeoutAtANodeThatAnswers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A call that has timed out at a node that answers does not blame the cluster, although its last attempts
+// fail at other nodes.
+func TestRead_TimeoutBeforeOtherFailures(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 3)
+		var hasHung atomic.Bool
+		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
+			if !hasHung.Swap(true) {
+				return fakecluster.Hang(ctx, call)
+			}
+			// The first attempt took 500 ms, so the call ends during the pause after this round.
+			async.Sleep(ctx, 245*time.Millisecond)
+			return fakecluster.Break(ctx, call)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := c.Retention(ctx, ""); !errors.Is(err, wire.ErrSlowNode) {
+			t.Errorf("got %v, want an error about a slow node", err)
+		}
+	})
 }
