@@ -24,6 +24,7 @@ type Archive struct {
 	work    int64 // offset of the first work frame; work frames end at the summary
 	summary Summary
 	blocks  []block
+	reserve ReserveFunc // may be nil
 }
 
 // Open opens an archive of size bytes. It reads only the header, the trailer, the summary and the

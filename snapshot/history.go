@@ -30,6 +30,8 @@ type History struct {
 	damage   error   // first corruption found, or nil
 	state    cachedState
 	cache    *cache
+	// reserve is nil unless a verification limits its memory.
+	reserve func(size int64) (release func(), err error)
 }
 
 // History reads the agent's section and the sections that it shares contents with. If a section is

@@ -69,10 +69,11 @@ func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 // apply loads the keyframe or delta that s locates, and returns the resulting state. A delta is
 // applied to the state in at.
 func (h *History) apply(at cachedState, s chainLink) ([]byte, error) {
-	c, err := h.load(s)
+	c, loaded, err := h.load(s)
 	if err != nil {
 		return nil, err
 	}
+	defer loaded()
 	if c.Kind == record.Keyframe {
 		if at.segment != 0 {
 			return nil, corruptItem("unexpected keyframe within a chain")
@@ -86,41 +87,66 @@ func (h *History) apply(at cachedState, s chainLink) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	info, err := delta.Inspect(ops)
+	if err != nil {
+		return nil, err
+	}
+	applied, err := h.reserveStep(min(max(info.BaseSize, info.Size), hawser.MaxStateSize))
+	if err != nil {
+		return nil, err
+	}
+	defer applied()
 	return delta.Apply(at.state, ops, hawser.MaxStateSize)
 }
 
 // maxStateParts is the number of parts that a state of the maximum size can need.
 const maxStateParts = (hawser.MaxStateSize+hawser.MaxStateSize/256)/record.PartSize + 1
 
-// load reads the content that the chain link s refers to, and joins its parts.
-func (h *History) load(s chainLink) (record.Content, error) {
+// load reads the content that the chain link s refers to, and joins its parts. It reserves the memory for
+// a keyframe, and the caller must call release when it has decoded the content.
+func (h *History) load(s chainLink) (_ record.Content, release func(), err error) {
 	scan, err := h.open(s)
 	if err != nil {
-		return record.Content{}, err
+		return record.Content{}, nil, err
 	}
 	item, _, err := scan.nextItem()
 	if err != nil {
-		return record.Content{}, err
+		return record.Content{}, nil, err
 	}
 	c, ok := item.(*Content)
 	if !ok || c.Segment != s.segment || c.Position != s.position {
-		return record.Content{}, corruptItem("the content is no longer at its indexed position")
+		return record.Content{}, nil, corruptItem("the content is no longer at its indexed position")
 	}
 	if c.Parts > maxStateParts {
-		return record.Content{}, corruptItem("the content has %d parts, the limit is %d", c.Parts, maxStateParts)
+		return record.Content{}, nil, corruptItem("the content has %d parts, the limit is %d", c.Parts, maxStateParts)
 	}
+	release = func() {}
+	if c.Kind == record.Keyframe {
+		if release, err = h.reserveStep(int64(min(c.Size, hawser.MaxStateSize))); err != nil {
+			return record.Content{}, nil, err
+		}
+	}
+	if err := joinParts(scan, c); err != nil {
+		release()
+		return record.Content{}, nil, err
+	}
+	return c.Content, release, nil
+}
+
+// joinParts appends the parts of c, which are the next items of scan, to its data.
+func joinParts(scan *scanner, c *Content) error {
 	for i := range c.Parts {
 		item, _, err := scan.nextItem()
 		if err != nil && !errors.Is(err, errEnd) {
-			return record.Content{}, fmt.Errorf("part %d of %d: %w", i, c.Parts, err)
+			return fmt.Errorf("part %d of %d: %w", i, c.Parts, err)
 		}
 		part, ok := item.(*Part)
 		if !ok || part.Index != i {
-			return record.Content{}, corruptItem("part %d of %d is missing", i, c.Parts)
+			return corruptItem("part %d of %d is missing", i, c.Parts)
 		}
 		c.Data = append(c.Data, part.Data...)
 	}
-	return c.Content, nil
+	return nil
 }
 
 // open returns a scanner positioned at the content that the chain link s refers to.

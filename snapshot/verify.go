@@ -251,6 +251,7 @@ func (v *verifier) agent(e Entry) error {
 		if err := v.checkItem(version); err != nil {
 			v.damaged(e.offset, e.ID, err)
 		}
+		v.shared.limitMemory(h, version.Number)
 		isProven, err := proof.covers(version)
 		if err != nil {
 			return err
@@ -283,6 +284,7 @@ func (v *verifier) version(h *History, version *Version) error {
 	switch {
 	case err == nil:
 		v.report.Bytes += int64(len(state))
+	case errors.Is(err, errNoMemory):
 	case iofault.Is(err):
 		return err
 	case version.State == hawser.VersionBad:

@@ -178,10 +178,11 @@ func (p *copyProof) checkChain(path []chainLink) error {
 
 // checkContent checks a keyframe, or a delta against p.last.
 func (p *copyProof) checkContent(link chainLink) (checkedContent, error) {
-	c, err := p.h.load(link)
+	c, release, err := p.h.load(link)
 	if err != nil {
 		return checkedContent{}, err
 	}
+	defer release()
 	data, err := c.Decode(hawser.MaxStateSize)
 	if err != nil {
 		return checkedContent{}, err

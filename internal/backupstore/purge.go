@@ -28,6 +28,8 @@ type Purge struct {
 	// Pause is called with the number of bytes written or verified since its last call. It may sleep
 	// to throttle the work, and returns an error if ctx is done. Nil disables throttling.
 	Pause func(context.Context, int64) error
+	// Reserve limits the memory with which the new archive is verified. It may be nil.
+	Reserve snapshot.ReserveFunc
 }
 
 func (p Purge) pause(ctx context.Context, n int64) error {
@@ -253,6 +255,7 @@ func (p Purge) verify(ctx context.Context, place Place, next File, original *sna
 		return 0, unfitCopy(next, "differs in more than the purged agents: it has %d of %d agents, %d of %d versions, %d of %d messages and %d of %d effects",
 			got.Agents+got.Deleted, want.Agents+want.Deleted, got.Versions, want.Versions, got.Messages, want.Messages, got.Effects, want.Effects)
 	}
+	a.LimitMemory(p.Reserve)
 	report, err := a.VerifyCopy(ctx, original, pausing(ctx, p.pause))
 	if err != nil {
 		return 0, err
