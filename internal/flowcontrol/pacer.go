@@ -28,6 +28,18 @@ type Pacer struct {
 	// recent is the moving average of commit latency. baseline is the minimum of recent, and drifts
 	// upward over time.
 	recent, baseline time.Duration
+	// shortest is the minimum of the recent commits.
+	shortest RoundTrip
+	// isCommitting is set between BeginCommit and Committed.
+	isCommitting bool
+}
+
+// BeginCommit records that the node has begun to write a small log entry. The node counts as busy until
+// it calls Committed, however slow its disk is.
+func (p *Pacer) BeginCommit() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.isCommitting = true
 }
 
 // Committed records the time taken to write and sync a small log entry.
@@ -44,6 +56,8 @@ func (p *Pacer) Committed(took time.Duration) {
 	}
 	p.baseline = min(p.baseline, p.recent)
 	p.last = now
+	p.shortest.Observe(took, now)
+	p.isCommitting = false
 }
 
 // SyncTime returns the moving average of the times passed to Committed.
@@ -53,7 +67,15 @@ func (p *Pacer) SyncTime() time.Duration {
 	return p.recent
 }
 
-// IsBusy reports whether the node has recently committed a small log entry, such as a save.
+// SyncLatency returns the shortest of the recent times passed to Committed, or 0 before the first. Unlike
+// SyncTime, it does not grow when other writes use up the disk's bandwidth.
+func (p *Pacer) SyncLatency() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.shortest.Estimate()
+}
+
+// IsBusy reports whether the node is committing or has recently committed a small log entry, such as a save.
 func (p *Pacer) IsBusy() bool { return p.Pause(time.Nanosecond) > 0 }
 
 // Pause returns how long to pause after background work of duration took. A nil Pacer returns 0.
@@ -63,7 +85,7 @@ func (p *Pacer) Pause(took time.Duration) time.Duration {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.last.IsZero() || time.Since(p.last) > idleAfter {
+	if !p.isCommitting && time.Since(p.last) > idleAfter {
 		return 0
 	}
 	share := 1.0

@@ -45,3 +45,24 @@ func TestPacer_Pause(t *testing.T) {
 		expect("nothing is committed any more", 0, 0)
 	})
 }
+
+// Claim: the node is busy for as long as a commit takes, and slow commits do not raise the sync latency.
+func TestPacer_SlowCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p Pacer
+		p.Committed(time.Millisecond)
+		p.BeginCommit()
+		time.Sleep(time.Second)
+		if !p.IsBusy() {
+			t.Error("the node is idle during a commit")
+		}
+		p.Committed(time.Second)
+		time.Sleep(2 * idleAfter)
+		if p.IsBusy() {
+			t.Error("the node is still busy after the commit")
+		}
+		if got := p.SyncLatency(); got != time.Millisecond {
+			t.Errorf("the sync latency is %v, want 1ms", got)
+		}
+	})
+}

@@ -116,6 +116,11 @@ func (d *DB) onBlobRewriteEnd(info pebble.BlobFileRewriteInfo) {
 // The footer starts with its checksum, whereas a block ends with its checksum.
 const blobFooter, blobChecksum = 38, 4
 
+// blobChunkRate sets the size of a pacedBlobFile's chunks, in bytes per second of the disk's sync latency.
+// On a cloud volume, a chunk then takes about as long to write as to sync. With smaller chunks, the
+// file's syncs would crowd out those of the log.
+const blobChunkRate = 250e6
+
 // pacedBlobFile is a blob file that is being written. A flush writes megabytes of blob files at
 // once, which would delay every sync of the Raft log. While the node is committing, each chunk is
 // therefore synced and followed by a pause.
@@ -147,7 +152,9 @@ func (f *pacedBlobFile) WriteAt(b []byte, at int64) (int, error) {
 // because writes could then stall.
 func (f *pacedBlobFile) pause(began time.Time, n int) error {
 	pacer := &f.d.disk.Pacer
-	if f.unpaced += n; f.unpaced < minBlobValue || !pacer.IsBusy() || f.d.sinceFlush.Load() > f.d.opts.MemTableBytes {
+	f.unpaced += n
+	chunk := max(minBlobValue, int(pacer.SyncLatency().Seconds()*blobChunkRate))
+	if f.unpaced < chunk || !pacer.IsBusy() || f.d.sinceFlush.Load() > f.d.opts.MemTableBytes {
 		return nil
 	}
 	f.unpaced = 0

@@ -245,7 +245,8 @@ func (slowSync) Write(b []byte) (int, error)            { return len(b), nil }
 func (slowSync) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
 func (slowSync) SyncData() error                        { time.Sleep(time.Millisecond); return nil }
 
-// Claim: blob file writes are paced only while the node is committing and the flush keeps up.
+// Claim: blob file writes are paced only while the node is committing and the flush keeps up. If syncs
+// are slow, the file is synced in larger chunks.
 func TestPacedBlobFile(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer d.Close()
@@ -261,7 +262,9 @@ func TestPacedBlobFile(t *testing.T) {
 		}
 		expect("idle", 0)
 		d.disk.Pacer.Committed(time.Millisecond)
-		expect("beside commits", 4*time.Millisecond)
+		expect("beside slow commits", 2*time.Millisecond)
+		d.disk.Pacer.Committed(100 * time.Microsecond)
+		expect("beside fast commits", 4*time.Millisecond)
 		d.sinceFlush.Store(d.opts.MemTableBytes + 1)
 		expect("with the next memtable full", 0)
 	})
