@@ -28,9 +28,14 @@
 //
 // Parts of large contents use a separate bulk lane, with one part per entry. When that lane is
 // full, a part waits instead of being rejected. Other commands always go first and have their own
-// in-flight slots. While a command waits for such a slot, at most one part is in flight, and
-// otherwise at most maxInFlight parts are. So parts put only a few entries of 128 KiB ahead of a
-// command, and still make progress under any load of saves.
+// in-flight slots. Two parts are in flight, and half as many while a command waits for such a slot. So
+// parts put only a few entries of 128 KiB ahead of a command, and still make progress under any load of
+// saves.
+//
+// If a sync takes 2 ms or more, two parts would leave the disk's bandwidth unused. A window then admits up
+// to 16 parts, which raft writes with shared syncs. The window holds the bytes that a majority commits in
+// the time of a few syncs, so it stays narrow if a disk or a link lacks bandwidth. Meanwhile other
+// entries do not wait for each other, but join the next sync. Beside them, parts use half of the window.
 //
 // # Distant majorities
 //

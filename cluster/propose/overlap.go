@@ -80,10 +80,11 @@ func (o *overlap) observe(b *batch, distance time.Duration, now time.Time) {
 }
 
 // spacingLocked returns the time between overlapping entries that are not full. It returns false if
-// such entries do not overlap, because the majority is near or a disk is the bottleneck.
+// such entries do not overlap, because the majority is near and no parts share syncs, or a disk is the
+// bottleneck.
 func (p *Proposer) spacingLocked(distance time.Duration) (time.Duration, bool) {
-	if distance == 0 {
-		return 0, false
+	if distance == 0 { // the parts keep the disk syncing, and a further entry only joins the next sync
+		return p.cfg.SyncLatency(), p.mu.sharing.isWide() && p.mu.bulkOut.entries > 0
 	}
 	// Callers without pauses gain nothing from overlap, and their entries would queue for slow syncs.
 	if p.mu.overlap.isMajoritySlow && p.mu.pace.hasLoopingCallers() {
@@ -103,10 +104,10 @@ func (p *Proposer) earliestLocked(isFull bool, now time.Time) (time.Time, bool) 
 		return now, true
 	}
 	distance := p.cfg.Distance()
-	if distance == 0 || out.entries >= maxOverlap || out.bytes >= o.maxBytes(now) {
+	if out.entries >= maxOverlap || out.bytes >= o.maxBytes(now) {
 		return time.Time{}, false
 	}
-	if isFull {
+	if isFull && distance > 0 {
 		return now, true
 	}
 	spacing, overlaps := p.spacingLocked(distance)
@@ -118,6 +119,8 @@ func (p *Proposer) observeLocked(b *batch, results []fsm.Result, now time.Time) 
 	distance := p.cfg.Distance()
 	if distance > 0 {
 		p.mu.overlap.observe(b, distance, now)
+	} else if b.bulk {
+		p.mu.sharing.observe(b, p.cfg.SyncLatency(), now)
 	}
 	maxWait := b.age(now)
 	if _, overlaps := p.spacingLocked(distance); overlaps {
@@ -134,10 +137,14 @@ func (p *Proposer) mayProposePartLocked(now time.Time) bool {
 	if p.cfg.Distance() > 0 {
 		return out.entries == 0 || (p.mu.overlap.arePartsFast && out.bytes < p.mu.overlap.maxBytes(now))
 	}
-	if p.mu.normal.first != nil {
-		return out.entries == 0
+	limit := p.mu.sharing.parts()
+	switch {
+	case p.mu.normal.first != nil:
+		limit = max(limit/2, 1)
+	case p.mu.normalOut.entries > 0: // further saves are likely, and would wait behind the whole window
+		limit = max(limit/2, p.cfg.maxInFlight)
 	}
-	return out.entries < p.cfg.maxInFlight
+	return out.entries < limit
 }
 
 type proposedKey struct{}
