@@ -87,7 +87,8 @@ type BadVersion struct {
 
 // Verify makes one node rebuild every version of the agents that [Client.Agents] would list, and
 // check it against its SHA-256. It yields one item per agent, and stops at the first error. It
-// reads all stored content, so it can be slow; only ctx limits its duration.
+// reads all stored content, so it can be slow; only ctx limits its duration. If the node lacks the
+// memory to rebuild some versions, an error that matches hawser.ErrTooLarge follows the last agent.
 func (c *Client) Verify(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[Verification, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {

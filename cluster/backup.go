@@ -111,6 +111,7 @@ func (n *Node) startBackup() {
 		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait,
 		Continues:   func() [16]byte { return n.machine.Info().Continues },
 		Incremental: cfg.IncrementalEvery, Unsaved: n.unsavedSince, WriteIncrement: n.writeIncrement, IsAlone: n.cfg.Tuning.Alone,
+		Reserve: n.gate.ReserveStates,
 	})
 }
 

@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -14,6 +16,8 @@ const (
 	// calls in flight after that.
 	transferTimeout = 3 * time.Second
 	drainTimeout    = 3 * time.Second
+	// stallTimeout limits the wait for other voters' disks. It equals the timeout of their watchdogs.
+	stallTimeout = 10 * time.Second
 )
 
 // Close stops the node gracefully. It marks the node as not ready, transfers the leadership, lets
@@ -86,10 +90,28 @@ func (n *Node) transferLeadership(ctx context.Context) {
 	if !n.replica.IsLeader() || len(n.replica.voters()) < 2 {
 		return
 	}
+	n.awaitVotersDisks(ctx)
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	if err := n.replica.Transfer(ctx, ""); err != nil {
 		n.log.Warn("failed to transfer leadership", "error", err)
+	}
+}
+
+// awaitVotersDisks keeps this leader in office while a majority without it needs a stalled disk. Such
+// a majority cannot store a new term, so it could not renew leases.
+func (n *Node) awaitVotersDisks(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	for n.replica.IsLeader() {
+		working, stalled := n.probeVoters(ctx)
+		if len(stalled) == 0 || len(working) > len(n.replica.voters())/2 {
+			return
+		}
+		n.log.Info("delaying the stop, because the disks of other voters are stalled", "voters", stalled)
+		if !async.Sleep(ctx, probeMargin) {
+			return
+		}
 	}
 }
 

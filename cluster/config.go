@@ -71,7 +71,8 @@ type Config struct {
 	// LogStore is "wal" (default) or "boltdb".
 	LogStore string
 	// MinFreeDisk is the free space, in bytes, below which the node counts as full. Default: the
-	// larger of 5% of the file system and 2 GiB. A negative value disables the check.
+	// larger of 5% of the file system and 2 GiB, but at most a quarter of the file system. A negative
+	// value disables the check.
 	MinFreeDisk int64
 	// HoldUpgrade keeps an upgraded cluster at its old feature level until this node has run for
 	// the given duration, which may be [HoldUntilFinished]. During the hold, nodes can roll back to

@@ -12,8 +12,13 @@ import (
 )
 
 const (
-	minFreeDivisor = 20      // by default, 1/20 (5%) of the disk must be free
-	minFreeBytes   = 2 << 30 // the default is never less than 2 GiB
+	// By default, 1/minFreeDivisor of the disk or minFreeBytes must be free, whichever is more. On a small
+	// disk, 1/smallDiskDivisor is enough.
+	minFreeDivisor   = 20
+	minFreeBytes     = 2 << 30
+	smallDiskDivisor = 4
+	// unknownSpare is the spare space of a disk that has not been measured. It exceeds every real disk.
+	unknownSpare = 1 << 60
 )
 
 // space holds the free and total bytes of a file system.
@@ -44,7 +49,7 @@ func newDiskMonitor(minFree int64) *diskMonitor {
 	case minFree > 0:
 		w.minFree = func(uint64) uint64 { return uint64(minFree) }
 	default:
-		w.minFree = func(total uint64) uint64 { return max(total/minFreeDivisor, minFreeBytes) }
+		w.minFree = func(total uint64) uint64 { return max(total/minFreeDivisor, min(minFreeBytes, total/smallDiskDivisor)) }
 	}
 	return w
 }
@@ -59,26 +64,35 @@ func (w *diskMonitor) observe(node string, s space) {
 	w.known[node] = s
 }
 
-// full reports whether fewer than a majority of the voters have enough free space. A voter that has
-// not reported counts as having enough, so that a node that is down does not make the cluster look
-// full.
-func (w *diskMonitor) full(voters []string) bool {
+// full reports whether fewer than a majority of the voters have enough free space.
+func (w *diskMonitor) full(voters []string) bool { return w.majoritySpare(voters) < 0 }
+
+// majoritySpare returns the bytes by which the cluster can grow before it is full. A voter that has not
+// reported counts as having space, so that a node that is down does not make the cluster look full.
+func (w *diskMonitor) majoritySpare(voters []string) int64 {
+	if len(voters) == 0 {
+		return unknownSpare
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	withSpace := 0
-	for _, v := range voters {
-		if s, known := w.known[v]; !known || w.hasSpace(s) {
-			withSpace++
-		}
+	spares := make([]int64, len(voters))
+	for i, v := range voters {
+		spares[i] = w.spare(w.known[v])
 	}
-	return len(voters) > 0 && withSpace <= len(voters)/2
+	slices.Sort(spares)
+	return spares[(len(voters)-1)/2]
 }
 
-func (w *diskMonitor) hasSpace(s space) bool {
-	if s.minFree != nil {
-		return s.free >= *s.minFree
+// spare returns the free bytes of a disk beyond its reserve. The result is negative on a full disk.
+func (w *diskMonitor) spare(s space) int64 {
+	if s.total == 0 {
+		return unknownSpare
 	}
-	return s.free >= w.minFree(s.total)
+	reserve := w.minFree(s.total)
+	if s.minFree != nil {
+		reserve = *s.minFree
+	}
+	return int64(min(s.free, unknownSpare)) - int64(min(reserve, unknownSpare))
 }
 
 // checkDisks updates storageFull from this node's disk and, on the leader, from the other voters'
@@ -124,6 +138,15 @@ func (n *Node) retention() consensus.Retention {
 		r.KeepBehindBytes = keepBehind(s.total)
 	}
 	return r
+}
+
+// spareBytes returns the free bytes of this node's disk beyond its reserve.
+func (n *Node) spareBytes() int64 {
+	s, err := n.space()
+	if err != nil {
+		return unknownSpare
+	}
+	return n.disks.spare(s)
 }
 
 // space returns the free and total bytes of the data directory's file system, excluding reserved

@@ -38,8 +38,8 @@ func TestDiskMonitor_MajorityDecides(t *testing.T) {
 	}
 }
 
-// By default the minimum free space is the larger of 5% and 2 GiB. It can be set to a fixed size,
-// or disabled.
+// By default the minimum free space is the larger of 5% and 2 GiB, but at most a quarter of the disk. It
+// can be set to a fixed size, or disabled.
 func TestDiskMonitor_MinFree(t *testing.T) {
 	const gib = 1 << 30
 	for _, tt := range []struct {
@@ -47,7 +47,12 @@ func TestDiskMonitor_MinFree(t *testing.T) {
 		total   uint64
 		want    uint64
 	}{
-		{0, 100 * gib, 5 * gib}, {0, 10 * gib, 2 * gib}, {gib, 100 * gib, gib}, {-1, 100 * gib, 0},
+		{0, 100 * gib, 5 * gib},
+		{0, 10 * gib, 2 * gib},
+		{0, 8 * gib, 2 * gib},
+		{0, 3 * gib, 768 << 20},
+		{gib, 100 * gib, gib},
+		{-1, 100 * gib, 0},
 	} {
 		if got := newDiskMonitor(tt.minFree).minFree(tt.total); got != tt.want {
 			t.Errorf("mark(%d) with min free %d = %d, want %d", tt.total, tt.minFree, got, tt.want)
@@ -75,5 +80,35 @@ func TestKeepBehind(t *testing.T) {
 		if got := keepBehind(total); got != want {
 			t.Errorf("keepBehind(%d) = %d, want %d", total, got, want)
 		}
+	}
+}
+
+// The cluster's spare space is the most that a majority of the voters has.
+func TestDiskMonitor_MajoritySpare(t *testing.T) {
+	w := newDiskMonitor(10)
+	for node, free := range map[string]uint64{"a": 5, "b": 30, "c": 50, "d": 70} {
+		w.observe(node, space{free: free, total: 100})
+	}
+	for _, tt := range []struct {
+		voters []string
+		want   int64
+	}{{[]string{"a"}, -5}, {[]string{"a", "b", "c"}, 20}, {[]string{"a", "b", "c", "d"}, 20}, {[]string{"a", "c", "silent"}, 40}} {
+		if got := w.majoritySpare(tt.voters); got != tt.want {
+			t.Errorf("majoritySpare(%v) = %d, want %d", tt.voters, got, tt.want)
+		}
+	}
+}
+
+// The memory that the condition memory-low asks for suffices, with the default caches and with fixed ones.
+func TestResources_MemoryFor(t *testing.T) {
+	const needed = 750 << 20
+	small := ResourcesFor(512<<20, 1)
+	if got := ResourcesFor(small.memoryFor(needed), 1).rebuildBudget(); got < needed {
+		t.Errorf("with default caches, the budget becomes %d, want at least %d", got, needed)
+	}
+	small.CacheSize = 300 << 20
+	small.Memory = small.memoryFor(needed)
+	if got := small.rebuildBudget(); got != needed {
+		t.Errorf("with fixed caches, the budget becomes %d, want %d", got, needed)
 	}
 }

@@ -44,6 +44,8 @@
 //
 //   - run, which bootstraps or joins the cluster and then ends;
 //   - runSelfChecks, which checks readiness, disk space and gossip metadata every second;
+//   - measurePauses, which measures how long the process does not run;
+//   - serveDiskProbes, which syncs a file when the leader asks whether the disk responds;
 //   - refreshPlacements, which asks restarted members for their zones;
 //   - bootstrapAccess, which enables access control in a new cluster;
 //   - recoverAccess, which submits a recovered administrator's token;

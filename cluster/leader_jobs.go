@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -21,7 +22,10 @@ import (
 
 // startJobs starts the runner of the jobs that this node performs while it leads.
 func (n *Node) startJobs() {
-	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().Due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
+	n.janitor = &gc.Janitor{
+		Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().Due() }, Pacer: &n.machine.Disk().Pacer, Reserve: n.reserveRebuild,
+		Full: n.storageFull.Load, Spare: func() int64 { return n.disks.majoritySpare(n.replica.voters()) },
+	}
 	n.alerts.Tokens, n.alerts.Pacer, n.webhook.File = n.guard.ExpiringTokens, &n.machine.Disk().Pacer, n.cfg.WebhookFile
 	n.alerts.Waits = n.health
 	n.alerts.HasVoter = n.coordinator.HasWorker
@@ -49,6 +53,16 @@ func (n *Node) startJobs() {
 	})
 }
 
+// reserveRebuild is [scrub.Gate.Reserve] for the latest state.
+func (n *Node) reserveRebuild(ctx context.Context, id hawser.AgentID, numbers ...uint64) (release func(), err error) {
+	view, err := n.machine.View()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = view.Close() }() // the reads report any failure of the store
+	return n.gate.Reserve(ctx, view, id, 0, numbers...)
+}
+
 // leaderCheckInterval is the interval at which a leader checks its own performance.
 const leaderCheckInterval = 500 * time.Millisecond
 
@@ -60,7 +74,7 @@ const campaignTimeout = 5 * time.Second
 func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 	since := time.Now()
 	async.Every(ctx, leaderCheckInterval, func() {
-		to, reason := policy.TransferTarget(n.leaderStats(time.Since(since)))
+		to, reason := n.transferTarget(ctx, since)
 		if to == "" {
 			return
 		}
@@ -72,6 +86,20 @@ func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 		}
 		since = time.Now()
 	})
+}
+
+// transferTarget is [policy.TransferTarget] for this node, which has led since the given time.
+func (n *Node) transferTarget(ctx context.Context, since time.Time) (to, reason string) {
+	stats := n.leaderStats(time.Since(since))
+	to, reason = policy.TransferTarget(stats)
+	if to == "" || !stats.HasSlowDisk() {
+		return to, reason
+	}
+	// The statistics may be outdated, and a voter with a stalled disk cannot replace one that has just died.
+	// So only the voters that write now count.
+	working, _ := n.probeDisks(ctx, slices.DeleteFunc(n.replica.voters(), func(id string) bool { return id == n.id }))
+	stats.Others = slices.DeleteFunc(stats.Others, func(s policy.Successor) bool { return !slices.Contains(working, s.ID) })
+	return policy.TransferTarget(stats)
 }
 
 // requestCampaign asks voter to start an election against this node, the leader of term.

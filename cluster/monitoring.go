@@ -38,7 +38,16 @@ func (n *Node) snapshot() *monitor.Snapshot {
 		BackupOverdue:  n.backups.Overdue(), Unpurged: backups.Unpurged, Unexpired: backups.Unexpired, ClientsFull: conns.Full, MaxClients: conns.Max,
 	}
 	if last, known := n.lastSpace.Load().(space); known {
-		s.FreeBytes, s.MinFreeBytes = last.free, n.disks.minFree(last.total)
+		s.FreeBytes, s.MinFreeBytes, s.TotalBytes = last.free, n.disks.minFree(last.total), last.total
+	}
+	if s.FreeBytes < s.MinFreeBytes {
+		store, _ := n.machine.Metrics() // fails only if the node is stopping
+		s.StoreBytes, s.LogFileBytes = store.DiskBytes, uint64(fromRaft(n.replica, (*consensus.Replica).LogFileBytes))
+	}
+	s.Paused, s.LongestPause = n.pauses.Total()
+	s.Oversized = n.gate.Oversized()
+	if len(s.Oversized) > 0 {
+		s.Memory, s.NeededMemory = n.cfg.Resources.Memory, n.cfg.Resources.memoryFor(s.Oversized[0].Needed)
 	}
 	s.NodeLimits = n.nodeLimits()
 	s.SecretRefusedBy, s.SecretIgnored = n.secretRefusedBy(), n.secret.ignoredReason()
@@ -65,6 +74,19 @@ func (n *Node) snapshot() *monitor.Snapshot {
 		s.TimeAhead = s.Now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s
+}
+
+// A node checks for pauses every pauseCheckInterval. A node that stays alone saves the CPU time, because it
+// has no leader to suspect.
+const pauseCheckInterval, alonePauseCheckInterval = 50 * time.Millisecond, time.Second
+
+// measurePauses runs n.pauses until ctx ends.
+func (n *Node) measurePauses(ctx context.Context) {
+	interval := pauseCheckInterval
+	if n.cfg.Tuning.Alone {
+		interval = alonePauseCheckInterval
+	}
+	n.pauses.Run(ctx, interval)
 }
 
 // nodeLimits returns the use of this node's limits on connections and streams.

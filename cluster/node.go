@@ -32,6 +32,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/monitor"
+	"github.com/hawserdb/hawser/cluster/pause"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/propose"
 	"github.com/hawserdb/hawser/cluster/ratelimit"
@@ -72,6 +73,8 @@ type Node struct {
 	lastSpace  atomic.Value // the latest disk space measurement, of type space
 	// storageFull caches the result of the last disk check, because every save needs it.
 	storageFull atomic.Bool
+	// diskProbes is unbuffered. serveDiskProbes closes each channel that it receives after one write.
+	diskProbes chan chan struct{}
 
 	// The following fields belong to the node's ports and servers.
 
@@ -166,6 +169,8 @@ type Node struct {
 
 	// board holds the current conditions: problems that do not stop the node.
 	board *condition.Board
+	// pauses measures the time in which the process does not run.
+	pauses pause.Meter
 	// limitUse measures the use of fixed limits while the node leads.
 	limitUse monitor.Limits
 	// undone finds partly undone commits while the node leads.

@@ -39,7 +39,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inProcess: listener.NewInProcess(),
-		joined: make(chan struct{}), done: make(chan struct{}),
+		joined: make(chan struct{}), done: make(chan struct{}), diskProbes: make(chan chan struct{}),
 	}
 	n.log, n.tracer = n.cfg.Logger, tracing.New(n.cfg.Traces)
 	n.cfg.warnInsecure(n.log)
@@ -97,6 +97,8 @@ func (n *Node) open(ctx context.Context) error {
 	n.recovering.Store(n.hasRecoveryToken())
 	n.tasks.Go(n.run)
 	n.tasks.Go(n.runSelfChecks)
+	n.tasks.Go(n.serveDiskProbes)
+	n.tasks.Go(n.measurePauses)
 	n.tasks.Go(n.recordTrend)
 	n.tasks.Every(selfCheckInterval, n.refreshPlacements)
 	n.tasks.Go(func(ctx context.Context) { n.streams.WatchLeader(ctx, n.hasLeader) })

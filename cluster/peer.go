@@ -123,13 +123,17 @@ func (n *Node) authorizePeerStream(srv any, stream grpc.ServerStream, info *grpc
 
 // Term implements peerpb.PeerServer. It returns the node's term and status. Linearizable reads
 // require that the term is read after the request has arrived.
-func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermResponse, error) {
+func (p *peerServer) Term(ctx context.Context, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
+	appendTime := fromRaft(p.node.replica, (*consensus.Replica).AppendTime)
+	if r.GetProbeDisk() {
+		appendTime = p.node.probeDisk(ctx)
+	}
 	applied, _ := p.node.machine.Applied()
 	resp := &peerpb.TermResponse{
 		Node: p.node.id, Term: p.node.replica.Term(), Wall: p.node.cfg.Tuning.Wall.Now().UnixNano(), AppliedIndex: applied, LastIndex: p.node.replica.LastIndex(),
 		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(p.node.remainingHold()), Zone: p.node.cfg.Zone, NeverVote: p.node.cfg.NeverVote,
 		GossipAddress: p.node.gossipAddress(), ClientAddress: p.node.clientAddr, PeerAddress: p.node.peerAddr,
-		AppendMicros: uint64(fromRaft(p.node.replica, (*consensus.Replica).AppendTime).Microseconds()),
+		AppendMicros: uint64(appendTime.Microseconds()),
 	}
 	if s, ok := p.node.lastSpace.Load().(space); ok {
 		minFree := p.node.disks.minFree(s.total)

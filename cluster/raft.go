@@ -24,6 +24,8 @@ type replica struct {
 	halt halt.Func
 	// proposer is paused during a leadership transfer.
 	proposer *propose.Proposer
+	// probeVoters is [Node.probeVoters].
+	probeVoters func(context.Context) (working, stalled []string)
 	// history records the changes of the configuration.
 	history *audit.MemberRecorder
 	// electionChanged has capacity 1, and signals that the term, the leader or the role may have changed.
@@ -173,7 +175,8 @@ func (r *replica) awaitApplied(ctx context.Context) error {
 // no command with an unknown outcome.
 func (r *replica) Transfer(ctx context.Context, id string) error {
 	return r.withRaft(func(raft *consensus.Replica) error {
-		to, err := raft.Successor(ctx, id)
+		_, stalled := r.probeVoters(ctx)
+		to, err := raft.Successor(ctx, id, stalled)
 		if err != nil {
 			return err
 		}
@@ -274,6 +277,7 @@ func (n *Node) raftConfig() consensus.Config {
 		OnLeadership:    func(l consensus.Leadership) { n.proposer.OnLeadership(propose.Leadership(l)) },
 		OnConfiguration: n.onConfiguration,
 		OnOffer:         n.catchUp.OnOffer,
+		SpareBytes:      n.spareBytes,
 		CheckHealthy:    n.checkStateHealthy,
 		CheckReplayed:   n.checkHold,
 		OnElectionChange: func() {

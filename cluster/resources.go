@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/fsm"
 )
 
@@ -18,7 +19,7 @@ const (
 	MinCopyRate      = 1 << 20
 )
 
-// Resources limits the memory of a node's caches and the rates of its background copies. A zero
+// Resources limits the memory of a node's caches and rebuilds, and the rates of its background copies. A zero
 // field selects its default.
 type Resources struct {
 	// CacheSize is the total size of the node's caches and write buffers, in bytes.
@@ -29,22 +30,47 @@ type Resources struct {
 	// CatchUpRate is the maximum rate at which this node sends its store to new or lagging members,
 	// in bytes per second for all of them together.
 	CatchUpRate int64
+	// Memory is the memory that the node may use, in bytes. The node does not rebuild a version that
+	// would not fit. Default: no limit.
+	Memory int64
 }
 
 // ResourcesFor returns suitable limits for a node that may use the given bytes of memory and
 // number of CPUs. A memory size of 0 means that the size is unknown.
 func ResourcesFor(memory int64, cpus int) Resources {
 	rate := min(max(DefaultCopyRate, int64(cpus)*32<<20), 1<<30)
-	r := Resources{CacheSize: DefaultCacheSize, BackupRate: rate, CatchUpRate: rate}
+	r := Resources{CacheSize: DefaultCacheSize, BackupRate: rate, CatchUpRate: rate, Memory: memory}
 	if memory > 0 {
 		// The rest of the memory is for calls in progress and for the kernel's page cache.
-		r.CacheSize = min(max(2*MinCacheSize, memory/8), 16<<30)
+		r.CacheSize = min(max(2*MinCacheSize, memory/cacheDivisor), 16<<30)
 	}
 	return r
 }
 
 func (r Resources) withDefaults() Resources {
-	return Resources{cmp.Or(r.CacheSize, DefaultCacheSize), cmp.Or(r.BackupRate, DefaultCopyRate), cmp.Or(r.CatchUpRate, DefaultCopyRate)}
+	return Resources{cmp.Or(r.CacheSize, DefaultCacheSize), cmp.Or(r.BackupRate, DefaultCopyRate), cmp.Or(r.CatchUpRate, DefaultCopyRate), r.Memory}
+}
+
+const (
+	// By default, the caches take 1/cacheDivisor of the memory.
+	cacheDivisor = 8
+	// baseMemory is the memory that a node needs besides its caches and its rebuilds of large versions.
+	baseMemory = 128 << 20
+)
+
+// rebuildBudget returns the memory for rebuilds of large versions, in bytes.
+func (r Resources) rebuildBudget() int64 {
+	if r.Memory <= 0 {
+		return scrub.Unlimited
+	}
+	return max(r.Memory-r.CacheSize-baseMemory, 0)
+}
+
+// memoryFor returns the memory with which the node would have the given budget for rebuilds, whether its
+// caches keep their size or grow by default.
+func (r Resources) memoryFor(budget int64) int64 {
+	rest := budget + baseMemory
+	return rest + max(r.CacheSize, rest/(cacheDivisor-1)+1)
 }
 
 func (r Resources) validate() (errs []error) {

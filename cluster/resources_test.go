@@ -23,7 +23,7 @@ func TestResourcesFor(t *testing.T) {
 		{4 << 30, 4, 512 << 20, 128 << 20},
 		{1 << 40, 128, 16 << 30, 1 << 30},
 	} {
-		want := cluster.Resources{CacheSize: c.cache, BackupRate: c.rate, CatchUpRate: c.rate}
+		want := cluster.Resources{CacheSize: c.cache, BackupRate: c.rate, CatchUpRate: c.rate, Memory: c.memory}
 		if got := cluster.ResourcesFor(c.memory, c.cpus); got != want {
 			t.Errorf("%d bytes and %d CPUs: %+v, want %+v", c.memory, c.cpus, got, want)
 		}

@@ -81,7 +81,7 @@ http-addr: 127.0.0.1:7480
 # this long. "manual" waits for "hawser cluster finish-upgrade".
 #hold-upgrade: 2d
 
-# Minimum free disk space in bytes. Default: 5 % of the disk, at least 2 GiB.
+# Minimum free disk space in bytes. Default: 5 % of the disk, at least 2 GiB, at most a quarter.
 #min-free-disk: 10737418240
 
 # Total size of the caches. Default: an eighth of the memory of the machine or its cgroup.

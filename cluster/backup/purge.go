@@ -95,7 +95,7 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 	if err != nil {
 		return false, err
 	}
-	purge := backupstore.Purge{Secrets: secrets, Pause: s.cfg.Rest, Gone: func(of snapshot.Header, agent hawser.AgentID) (bool, error) {
+	purge := backupstore.Purge{Secrets: secrets, Pause: s.cfg.Rest, Reserve: s.cfg.Reserve, Gone: func(of snapshot.Header, agent hawser.AgentID) (bool, error) {
 		return purges.Purged(agent, of.Revision)
 	}}
 	for begun, isSmall := time.Now(), true; isSmall && len(r.left) > 0 && time.Since(begun) < maxPurgeStep; r.left = r.left[1:] {

@@ -69,7 +69,9 @@ type Config struct {
 	// the Pause field of backupstore.Purge describes.
 	Purges func(context.Context) (Purges, error)
 	Rest   func(context.Context, int64) error
-	Logger *slog.Logger
+	// Reserve limits the memory with which archives are verified. It may be nil.
+	Reserve snapshot.ReserveFunc
+	Logger  *slog.Logger
 }
 
 // Status is a node's view of the archives. A node without a schedule has the zero Status.

@@ -94,6 +94,7 @@ func (s *Schedule) verify(ctx context.Context, f backupstore.File, a *snapshot.A
 	if at, ok := s.verified[f.Name]; ok && time.Since(at)/time.Duration(1+f.Size/reverifyBytes) < s.cfg.Every {
 		return nil
 	}
+	a.LimitMemory(s.cfg.Reserve)
 	if err := backupstore.Verify(ctx, a, s.cfg.Rest); err != nil {
 		return fmt.Errorf("%s: %w", f.Name, err)
 	}

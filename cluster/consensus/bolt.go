@@ -34,27 +34,27 @@ type boltLog struct{ *raftboltdb.BoltStore }
 func (boltLog) IsMonotonic() bool { return false }
 
 // openBoltLog opens or creates the log in the file at path, and returns it with its size.
-func openBoltLog(files disk.FS, path, markPath string) (backend, int64, error) {
+func openBoltLog(files disk.FS, path, markPath string) (backend, []sizeSample, error) {
 	if !files.IsNative() {
-		return nil, 0, &halt.Error{Reason: halt.Directory, Where: path, Err: errors.New("a bbolt log requires the operating system's file system")}
+		return nil, nil, &halt.Error{Reason: halt.Directory, Where: path, Err: errors.New("a bbolt log requires the operating system's file system")}
 	}
 	if !exists(files, markPath) {
 		if err := prepareBoltLog(files, path, markPath); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 	}
 	if err := checkBolt(files, path); err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	b, err := raftboltdb.New(boltOptions(path))
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	info, err := files.Stat(path)
 	if err != nil {
-		return nil, 0, errors.Join(err, b.Close())
+		return nil, nil, errors.Join(err, b.Close())
 	}
-	return boltLog{b}, info.Size(), nil
+	return boltLog{b}, []sizeSample{{math.MaxUint64, info.Size()}}, nil
 }
 
 // prepareBoltLog creates an empty log and its end marker. It accepts an existing log that has no

@@ -96,6 +96,9 @@ type Config struct {
 	// resume replication from the end of this replica's log. OnOffer may be called concurrently and
 	// must return quickly. May be nil.
 	OnOffer func() (adopted bool)
+	// SpareBytes returns the free disk space beyond the node's reserve, which may be negative. While that
+	// space is short, the log keeps less than Retention allows. May be nil.
+	SpareBytes func() int64
 	// Zero fields of Timeouts take their defaults.
 	Timeouts Timeouts
 	// Zero fields of Retention take their defaults.
@@ -138,7 +141,7 @@ type Retention struct {
 	// 10 s), whichever comes first.
 	SnapshotBytes int64
 	SnapshotEvery time.Duration
-	// KeepBytes is the minimum amount of recent log that is kept. The default is 1 GiB.
+	// KeepBytes is the amount of recent log that is kept if the disk has space. The default is 1 GiB.
 	KeepBytes int64
 	// KeepBehindBytes is the maximum amount of log kept for a lagging member. The default is 8 GiB.
 	KeepBehindBytes int64

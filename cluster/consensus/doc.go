@@ -16,6 +16,8 @@
 //     The term and vote, the list of log files and the end of the log have their own checksums.
 //   - An entry that is applied, committed or covered by a snapshot is never removed from the end of
 //     the log.
+//   - A replica whose disk stalls stays in contact with its leader; see receiveHeartbeat.
+//   - The log shrinks while the disk is short of space; see logBudget.
 //   - The state machine receives entries once and in order, with one call per batch.
 //
 // # Replicas that are far behind

@@ -6,6 +6,7 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,6 +23,8 @@ type ElectionState struct {
 	Leads, Candidate bool
 	// Contact is when the last message from a leader arrived, or zero if none has.
 	Contact time.Time
+	// Appending is the age of the log append in progress, or 0 if there is none.
+	Appending time.Duration
 }
 
 // ElectionState returns the replica's election state. The term, leader and role are consistent with each
@@ -37,6 +40,7 @@ func (r *Replica) ElectionState() ElectionState {
 		}
 	}
 	s.Contact = instance.LastContact()
+	s.Appending = r.logs.latency.running()
 	return s
 }
 
@@ -99,18 +103,15 @@ func (r *Replica) sendToSelf(ctx context.Context, request *raft.TimeoutNowReques
 
 const (
 	transferOp = "transfer leadership"
-	// maxTransferLag is the maximum number of entries by which the target of a leadership transfer
-	// may lag behind the log as it was at the start of the transfer. It equals a few batches.
-	maxTransferLag = 64
 	// transferPoll is the interval at which a transfer checks its progress.
 	transferPoll = 2 * time.Millisecond
 )
 
 // Successor returns a voter that can take over the leadership now: id, or the most up-to-date voter
-// if id is empty. It waits briefly for the voter to catch up, while writes continue. Errors match
-// hawser.ErrNotLeader, ErrRefused or ErrUnavailable. An ErrUnavailable error reports how far the
-// voter lags.
-func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
+// if id is empty. It waits briefly for the voter to catch up, while writes continue. It never returns
+// one of the voters in stalled, whose disks do not respond. Errors match hawser.ErrNotLeader,
+// ErrRefused or ErrUnavailable. An ErrUnavailable error reports how far the voter lags.
+func (r *Replica) Successor(ctx context.Context, id string, stalled []string) (string, error) {
 	if !r.isLeading() {
 		return "", &hawser.Error{Code: hawser.CodeNotLeader, Op: transferOp, Key: id}
 	}
@@ -120,15 +121,18 @@ func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 	if len(r.Configuration().Voters()) < 2 {
 		return "", r.refuse(transferOp, id, "there is no other voter")
 	}
+	if slices.Contains(stalled, id) {
+		return "", r.notTransferred(id, "the target's disk is stalled; retry later, or choose another voter")
+	}
 	// A distant voter always lacks the many entries in flight. So the lag that counts is the time in which
 	// the voter reaches the current end of the log.
 	last := r.LastIndex()
 	to := ""
-	if r.poll(ctx, func() bool { to = r.bestSuccessor(id, last); return to != "" || !r.isLeading() }) && to != "" {
+	if r.poll(ctx, func() bool { to = r.bestSuccessor(id, last, stalled); return to != "" || !r.isLeading() }) && to != "" {
 		return to, nil
 	}
 	if id == "" {
-		return "", r.notTransferred(id, "no other voter has caught up")
+		return "", r.notTransferred(id, "no other voter has caught up and has a working disk")
 	}
 	return "", r.notTransferred(id, fmt.Sprintf("the target is %d entries behind; retry when it has caught up", r.lag(id)))
 }
@@ -142,7 +146,7 @@ func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 // It does not use raft's own transfer, which can wait forever for a voter that is receiving a
 // snapshot. The leader would then reject all writes, even in later terms (raft#696).
 func (r *Replica) Transfer(ctx context.Context, id string) error {
-	to, err := r.Successor(ctx, id)
+	to, err := r.Successor(ctx, id, nil)
 	if err != nil {
 		return err
 	}
@@ -200,15 +204,16 @@ func (r *Replica) poll(ctx context.Context, done func() bool) bool {
 }
 
 // bestSuccessor returns the voter with the highest match index among those that are replicating and
-// nearly at the index last, or "" if there is none. If id is not empty, only that voter is considered.
-func (r *Replica) bestSuccessor(id string, last uint64) (to string) {
-	peers, maxMatch := r.trans.peers.all(), uint64(0)
+// have synced the entry last, or "" if there is none. If id is not empty, only that voter is considered.
+func (r *Replica) bestSuccessor(id string, last uint64, stalled []string) (to string) {
+	peers, maxMatch := r.trans.peers.all(), last
 	for _, s := range r.Configuration().Servers {
 		p := peers[s.ID]
-		if !s.Voter || s.ID == r.cfg.ID || id != "" && s.ID != id {
+		isWanted := id == "" || s.ID == id
+		if !s.Voter || s.ID == r.cfg.ID || !isWanted || slices.Contains(stalled, s.ID) {
 			continue
 		}
-		if time.Since(p.Followed) < r.cfg.Timeouts.Heartbeat && p.Match+maxTransferLag >= last && p.Match >= maxMatch {
+		if time.Since(p.Followed) < r.cfg.Timeouts.Heartbeat && p.Match >= maxMatch {
 			to, maxMatch = s.ID, p.Match
 		}
 	}

@@ -43,6 +43,8 @@ type failStop struct {
 	halt        halt.Func
 	stopped     chan struct{} // closed by the first failure
 
+	// pending counts the store operations in progress.
+	pending atomic.Int32
 	// executed counts the entries that the state machine has executed. It may be nil.
 	executed func() uint64
 
@@ -149,6 +151,8 @@ func (l *failStop) do(reason halt.Reason, where, what string, op func() error) e
 	if err := l.Err(); err != nil {
 		return err
 	}
+	l.pending.Add(1)
+	defer l.pending.Add(-1)
 	defer l.watchForHang(reason, where, what)()
 	err := catchPanic(where, what, op)
 	if err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // raft compares this error with ==, so do the same here
@@ -156,6 +160,10 @@ func (l *failStop) do(reason halt.Reason, where, what string, op func() error) e
 	}
 	return l.fail(halt.Wrap(reason, where, fmt.Errorf("%s: %w", what, err)))
 }
+
+// isWatching reports whether a store operation is in progress. Either the operation returns, or the
+// watchdog stops the replica.
+func (l *failStop) isWatching() bool { return l.pending.Load() > 0 && l.Err() == nil }
 
 // catchPanic runs op and converts a panic, or a fault on a truncated memory-mapped file, into a
 // halt.Damaged error. bbolt and raft-wal react to corrupt files in both ways.

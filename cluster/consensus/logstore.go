@@ -183,7 +183,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	var copies []raft.Log
 	defer s.latency.begin()()
-	began := time.Now()
+	began, isSmall := time.Now(), isSmallAppend(logs)
+	if isSmall {
+		s.failStop.disk.Pacer.BeginCommit()
+	}
 	err := s.failStop.do(halt.Log, s.path, fmt.Sprintf("append entries from %d", logs[0].Index), func() error {
 		var err error
 		if copies, err = s.withChecksums(logs, last); err != nil {
@@ -200,7 +203,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 			return err
 		}
 		s.failStop.disk.RecordCompletion()
-		if isSmallAppend(logs) {
+		if isSmall {
 			s.failStop.disk.Pacer.Committed(time.Since(began))
 		}
 		return s.endMarker.advance(endOf(copies))
@@ -300,6 +303,15 @@ func (s *logStore) bounds() (first, last uint64) {
 	return s.first, s.last
 }
 
+// bytesBefore returns the approximate size of the log's entries below index.
+func (s *logStore) bytesBefore(index uint64) int64 {
+	first, _ := s.bounds()
+	if first == 0 || index <= first {
+		return 0
+	}
+	return s.sizes.total(index-1) - s.sizes.total(first-1)
+}
+
 // IsMonotonic implements raft.MonotonicLogStore.
 func (s *logStore) IsMonotonic() bool { return s.backend.IsMonotonic() }
 
@@ -363,12 +375,12 @@ func exists(files disk.FS, path string) bool {
 // openLog opens the log or creates an empty one, and verifies its end.
 func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 	var b backend
-	var bytes int64
+	var files []sizeSample
 	path := filepath.Join(c.Dir, walDir)
-	open := func() (err error) { b, bytes, err = openWAL(path, c); return err }
+	open := func() (err error) { b, files, err = openWAL(path, c); return err }
 	if c.LogStore == LogBoltDB {
 		path = filepath.Join(c.Dir, boltFile)
-		open = func() (err error) { b, bytes, err = openBoltLog(c.FS, path, c.markPath()); return err }
+		open = func() (err error) { b, files, err = openBoltLog(c.FS, path, c.markPath()); return err }
 	}
 	if err := catchPanic(path, "open the log", open); err != nil {
 		return nil, openError(err, path)
@@ -383,7 +395,7 @@ func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 	}
 	s.latency.progress, s.latency.onAppend = l.disk, c.OnAppend
 	s.keepFrom.Store(math.MaxUint64)
-	if err := catchPanic(path, "open the log", func() error { return s.recover(c.markPath(), bytes) }); err != nil {
+	if err := catchPanic(path, "open the log", func() error { return s.recover(c.markPath(), files) }); err != nil {
 		_ = catchPanic(path, "close", b.Close)
 		if s.endMarker != nil {
 			_ = s.endMarker.Close()
@@ -408,7 +420,7 @@ func openReason(err error, reason halt.Reason) halt.Reason {
 }
 
 // recover loads the first and last index, and checks the end of the log against the end marker.
-func (s *logStore) recover(markPath string, bytes int64) error {
+func (s *logStore) recover(markPath string, files []sizeSample) error {
 	var at position
 	var err error
 	if s.endMarker, at, err = openMark(s.failStop.files, markPath); err != nil {
@@ -428,7 +440,7 @@ func (s *logStore) recover(markPath string, bytes int64) error {
 		s.first = 0
 		return nil
 	}
-	s.sizes.reset(s.first, last, bytes)
+	s.sizes.reset(s.first, last, files)
 	var l raft.Log
 	if at.index >= s.first {
 		if err := s.read(at.index, &l); err != nil {

@@ -66,7 +66,7 @@ func TestLogCache_MatchesModel(t *testing.T) {
 // size, and not much more.
 func TestSizeIndex_From(t *testing.T) {
 	s := &sizeIndex{step: 1000}
-	s.reset(1, 100, 10_000) // 100 entries of 100 bytes each, covered by one sample
+	s.reset(1, 100, []sizeSample{{100, 10_000}}) // 100 entries of 100 bytes each, covered by one sample
 	for i := uint64(101); i <= 1000; i++ {
 		s.add(i, 100)
 	}
@@ -92,7 +92,7 @@ func TestSizeIndex_From(t *testing.T) {
 	if got := s.from(10_000); got < 780 || got > 801 {
 		t.Errorf("after a suffix: %d", got)
 	}
-	s.reset(0, 0, 0)
+	s.reset(0, 0, nil)
 	if s.from(1) != 0 || s.total(5) != 0 {
 		t.Error("an empty log has a size")
 	}

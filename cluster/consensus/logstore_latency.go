@@ -103,6 +103,16 @@ func (p *appendLatency) current() (took time.Duration) {
 	return took
 }
 
+// running returns the age of the append in progress, or 0 if there is none.
+func (p *appendLatency) running() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.began.IsZero() {
+		return 0
+	}
+	return time.Since(p.began)
+}
+
 // smallAppendBytes is the size of the largest append whose duration represents the disk latency of
 // a save.
 const smallAppendBytes = 64 << 10

@@ -24,15 +24,25 @@ type sizeSample struct {
 	total int64
 }
 
-// reset discards all size samples, and starts again for a log that holds entries [first, last] with
-// the given total size. first and last are 0 for an empty log.
-func (s *sizeIndex) reset(first, last uint64, bytes int64) {
+// reset discards all size samples, and starts again for a log that holds entries [first, last]. first and
+// last are 0 for an empty log. files holds, for each file of the log in order, its last index and the
+// total size up to that file.
+func (s *sizeIndex) reset(first, last uint64, files []sizeSample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.points = s.points[:0]
-	if last > 0 {
-		s.points = append(s.points, sizeSample{first - 1, 0}, sizeSample{last, bytes})
+	if last == 0 {
+		return
 	}
+	s.points = append(s.points, sizeSample{first - 1, 0})
+	end := sizeSample{index: last}
+	for _, file := range files {
+		if file.index >= first && file.index < last {
+			s.points = append(s.points, file)
+		}
+		end.total = file.total
+	}
+	s.points = append(s.points, end)
 }
 
 // add records an append of the given size that ends at index.
@@ -120,9 +130,10 @@ func (s *sizeIndex) from(bytes int64) uint64 {
 		}
 		return 0
 	})
-	// The log's cumulative size at the previous sample is at most want, so the entries after that
-	// sample contain at least the requested number of bytes.
-	return s.points[max(i-1, 0)].index + 1
+	// The samples of the log that existed at the start are a whole file apart.
+	a, b := s.points[i-1], s.points[i]
+	part := float64(want-a.total) / float64(b.total-a.total)
+	return a.index + 1 + uint64(part*float64(b.index-a.index-1))
 }
 
 func cmpIndex(a, b uint64) int {

@@ -132,7 +132,7 @@ func (s *logStore) deleted(lo, hi uint64) error {
 	switch {
 	case lo == s.first && hi >= s.last:
 		s.first, s.last = 0, 0
-		s.sizes.reset(0, 0, 0)
+		s.sizes.reset(0, 0, nil)
 		s.configs.truncate(lo)
 	case lo == s.first:
 		s.first = hi + 1

@@ -6,6 +6,7 @@ package consensus
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"reflect"
 	"time"
 
@@ -135,6 +136,23 @@ func (r *Replica) appliedIndex() uint64 {
 // AppendTime returns the recent latency of log appends, or 0 if there has been no append for
 // several seconds.
 func (r *Replica) AppendTime() time.Duration { return r.logs.latency.current() }
+
+// LogFileBytes returns the size of the log's files. Unlike Stats.LogBytes, it includes their unused parts.
+func (r *Replica) LogFileBytes() (bytes int64) {
+	paths := []string{r.logs.path}
+	if r.cfg.LogStore == LogWAL {
+		paths, _ = r.cfg.FS.List(r.logs.path) // an unreadable directory stops the replica elsewhere
+		for i, name := range paths {
+			paths[i] = filepath.Join(r.logs.path, name)
+		}
+	}
+	for _, path := range paths {
+		if info, err := r.cfg.FS.Stat(path); err == nil { // a truncation may have removed the file
+			bytes += info.Size()
+		}
+	}
+	return bytes
+}
 
 // Stats holds a replica's statistics. The fields are not read atomically.
 type Stats struct {

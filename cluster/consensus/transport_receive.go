@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -133,14 +134,20 @@ func verifyEntries(entries []*raft.Log) error {
 }
 
 // forward passes rpc to raft, and blocks while raft is busy.
-func (t *transport) forward(rpc raft.RPC) {
+func (t *transport) forward(rpc raft.RPC) { t.forwardUntil(rpc, nil) }
+
+// forwardUntil is like forward, but returns false if timeout fires first. The caller then still owns rpc.
+func (t *transport) forwardUntil(rpc raft.RPC, timeout <-chan time.Time) bool {
 	select {
 	case t.consumer <- rpc:
 	case <-t.failStop.stopped:
 		rpc.Respond(nil, errors.New("this node stopped"))
 	case <-t.stopping:
 		rpc.Respond(nil, raft.ErrTransportShutdown)
+	case <-timeout:
+		return false
 	}
+	return true
 }
 
 // errFetching is the response to a checkpoint offer. Do not change its text: leaders of all

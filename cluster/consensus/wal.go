@@ -21,10 +21,10 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// openWAL opens the WAL in dir and returns it with its approximate size in bytes.
-func openWAL(dir string, c Config) (backend, int64, error) {
+// openWAL opens the WAL in dir and returns it with the sizes of its segments.
+func openWAL(dir string, c Config) (backend, []sizeSample, error) {
 	if err := prepareWAL(c.FS, dir); err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	var under types.VFS = walFS{c.FS}
 	if c.Keys != nil {
@@ -33,10 +33,10 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 	size := int(c.Retention.SegmentBytes)
 	meta := &walMeta{files: c.FS, path: filepath.Join(dir, walMetaFile)}
 	if err := syncWAL(dir, meta); err != nil {
-		return nil, 0, fmt.Errorf("directory %s: %w", dir, err)
+		return nil, nil, fmt.Errorf("directory %s: %w", dir, err)
 	}
 	if err := finishRotation(dir, segment.NewFiler(dir, under), meta, size, c.Keys != nil); err != nil {
-		return nil, 0, fmt.Errorf("directory %s: %w", dir, err)
+		return nil, nil, fmt.Errorf("directory %s: %w", dir, err)
 	}
 	vfs, next := &trackingVFS{VFS: under}, &rotation{}
 	w, err := wal.Open(dir,
@@ -46,14 +46,14 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 		wal.WithLogger(logging.HCLog(c.Logger.Handler()).Named("wal")))
 	if err != nil {
 		// raft-wal does not close the files that it opened before the error.
-		return nil, 0, errors.Join(fmt.Errorf("directory %s: %w", dir, err), vfs.closeAll())
+		return nil, nil, errors.Join(fmt.Errorf("directory %s: %w", dir, err), vfs.closeAll())
 	}
 	vfs.stopTracking()
-	bytes, err := walBytes(c.FS, dir, int64(size))
+	sizes, err := segmentSizes(dir, meta)
 	if err != nil {
-		return nil, 0, errors.Join(err, w.Close())
+		return nil, nil, errors.Join(err, w.Close())
 	}
-	return &walLog{WAL: w, next: next}, bytes, nil
+	return &walLog{WAL: w, next: next}, sizes, nil
 }
 
 // syncWAL syncs the changes that the previous process may have left unsynced: its last append, the
@@ -72,25 +72,27 @@ func syncWAL(dir string, meta *walMeta) error {
 	return disk.SyncDir(meta.files, dir)
 }
 
-// walBytes estimates the size of the log as the total size of its segment files minus one segment,
-// because the newest segment is preallocated in full.
-func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
-	names, err := files.List(dir)
+// segmentSizes returns one sample for each sealed segment. It omits the newest segment, which is
+// preallocated in full.
+func segmentSizes(dir string, meta *walMeta) ([]sizeSample, error) {
+	state, err := meta.Load(dir)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	var sum int64
-	for _, name := range names {
-		if !disk.IsLogSegment(name) {
+	var samples []sizeSample
+	var total int64
+	for _, s := range state.Segments {
+		if s.SealTime.IsZero() {
 			continue
 		}
-		info, err := files.Stat(filepath.Join(dir, name))
+		info, err := meta.files.Stat(filepath.Join(dir, segment.FileName(s)))
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		sum += info.Size()
+		total += info.Size()
+		samples = append(samples, sizeSample{s.MaxIndex, total})
 	}
-	return max(0, sum-segmentSize), nil
+	return samples, nil
 }
 
 // walFiler opens sealed segments that have no index block, which raft-wal rejects. finishRotation

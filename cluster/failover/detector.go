@@ -64,6 +64,8 @@ type Config struct {
 	Quiet func(id string) time.Duration
 	// RoundTrip returns the longest round trip to a live voter, or 0 if it is unknown.
 	RoundTrip func() time.Duration
+	// Resumed returns the time at which this process last continued after a pause, or the zero time.
+	Resumed func() time.Time
 	// Dial opens a liveness connection to a node. Refused reports whether a Dial error means that
 	// no process is listening.
 	Dial    func(ctx context.Context, id string) (LivenessConn, error)
@@ -219,7 +221,7 @@ func calmFor(s policy.LeaderView) time.Duration {
 // electorate collects the inputs of the election decision that are available without polling other
 // nodes.
 func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
-	e := policy.ElectionInput{Voters: d.cfg.Voters(), Fetching: d.cfg.Fetching()}
+	e := policy.ElectionInput{Voters: d.cfg.Voters(), Fetching: d.cfg.Fetching(), Appending: s.Appending}
 	e.Self, e.Leader, e.Term = d.cfg.Self, s.Leader, s.Term
 	switch {
 	case s.Leads:
@@ -242,12 +244,14 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 		case policy.Left, policy.Suspect, policy.Unknown:
 		}
 	}
+	running := time.Since(d.cfg.Resumed())
+	e.WasPaused = running < pingDelayWindow
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.of == (target{s.Leader, s.Term}) {
 		e.Line = d.connState
 		if !d.mute.IsZero() {
-			e.Mute = time.Since(d.mute)
+			e.Mute = min(time.Since(d.mute), running) // the answer may have been waiting during the pause
 		}
 		if e.Mute > faltersAfter {
 			d.faltered = time.Now()

@@ -34,6 +34,7 @@ type world struct {
 	mute     bool
 	isQuiet  bool          // no gossip packet has arrived since contact
 	distance time.Duration // the round trip
+	resumed  time.Time     // the end of the last pause of n2
 	agrees   bool
 	standing consensus.ElectionState
 	attempts []time.Time
@@ -144,6 +145,10 @@ func (w *world) start(t *testing.T) *Detector {
 			w.do(func() { d = w.distance })
 			return d
 		},
+		Resumed: func() (at time.Time) {
+			w.do(func() { at = w.resumed })
+			return at
+		},
 		Refused: func(err error) bool { return errors.Is(err, errRefused) },
 		Ping:    w.ping,
 		Ask: func(_ context.Context, voter, leader string, term uint64) (a policy.Answer, err error) {
@@ -218,6 +223,24 @@ func TestDetector_Faults(t *testing.T) {
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.4} })
 			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })
 		}, 500 * time.Millisecond, 620 * time.Millisecond},
+		"poor links, seen by a node that was paused": {func(w *world) {
+			w.do(func() { w.mute, w.answered, w.resumed = true, map[string]float64{"n1": 0.4}, time.Now() })
+			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })
+			time.AfterFunc(2*time.Second, func() { w.do(func() { w.answered = nil }) })
+		}, never, 0},
+		"links that stay poor after a pause": {func(w *world) {
+			w.do(func() { w.mute, w.answered, w.resumed = true, map[string]float64{"n1": 0.4}, time.Now() })
+		}, pingDelayWindow, pingDelayWindow + checkInterval},
+		"paused together with the leader": {func(w *world) {
+			w.do(func() { w.beating, w.contact, w.mute, w.isQuiet = false, time.Now(), true, true })
+			time.AfterFunc(650*time.Millisecond, func() { w.do(func() { w.resumed = time.Now() }) })
+			time.AfterFunc(900*time.Millisecond, func() { w.do(func() { w.beating, w.mute, w.isQuiet = true, false, false }) })
+		}, never, 0},
+		"killed while this node's disk stalls": {func(w *world) {
+			w.do(func() { w.standing.Appending = time.Second })
+			w.kill()
+			time.AfterFunc(time.Second, func() { w.do(func() { w.standing.Appending = 0 }) })
+		}, time.Second, time.Second + checkInterval},
 		"one retransmission between regions": {func(w *world) {
 			w.do(func() { w.distance = 200 * time.Millisecond })
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.5} })

@@ -92,6 +92,21 @@ var conditions = []rule{
 		More:    "alerts.md#hawsersavesslow",
 	}, false, diskSlow},
 	{condition.Kind{
+		Name:    "node-paused",
+		Help:    "A node's process did not run for 5 s of the last minute, because it lacks CPU time or memory.",
+		Follows: "Calls are slow, and the node's disk and network seem slow too. Long pauses cause elections, and can end claims.",
+		Do:      "vmstat 1 5   # on its machine; see the columns r, si, so and st\ncat /sys/fs/cgroup/cpu.stat   # in its container; see nr_throttled",
+		More:    "deploy.md#machines",
+	}, false, nodePaused},
+	{condition.Kind{
+		Name: "memory-low",
+		Help: "A node has too little memory to rebuild the versions of an agent.",
+		Follows: "The node checks only the checksums of those versions, so only a restore finds a wrong hash. " +
+			"While the node leads, it does not free the bytes of that agent's removed versions if later versions depend on them.",
+		Do:   "hawser cluster status   # names the agent and the memory that it needs\nhawser cluster transfer NODE   # a node with more memory",
+		More: "reference/limits.md#memory-for-large-states",
+	}, false, memoryLow},
+	{condition.Kind{
 		Name:    "data-damaged",
 		Help:    "Stored versions on a node fail verification, or have been repaired since the node started.",
 		Follows: "The other voters have intact copies. If this happens again, the node's disk or memory is failing.",

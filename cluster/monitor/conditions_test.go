@@ -39,14 +39,23 @@ var triggers = map[string]struct {
 	hurt        func(*monitor.Snapshot)
 	about, text string
 }{
-	"storage-full":      {func(s *monitor.Snapshot) { s.StorageFull = true }, "", "Delete agents, or add space"},
-	"replicas-differ":   {func(s *monitor.Snapshot) { s.Diverged = errors.New("no two replicas agree") }, "n1", "no two replicas agree"},
-	"leader-missing":    {func(s *monitor.Snapshot) { s.Leads, s.Leader, s.Missed = false, "", []string{"n2", "n3"} }, "n1", "misses n2, n3. Start them"},
-	"certificate-ends":  {func(s *monitor.Snapshot) { s.Certificate = lastDay() }, "n1", "renew the files of --tls-cert"},
-	"token-ends":        {func(s *monitor.Snapshot) { s.Tokens, s.Now = []condition.Token{{Lifetime: lastDay()}}, time.Now() }, "", "have just ended: 1,"},
-	"webhook-fails":     {func(s *monitor.Snapshot) { s.WebhookFailure = "the receiver answers 404" }, "n1", "answers 404"},
-	"clients-full":      {func(s *monitor.Snapshot) { s.ClientsFull = true }, "n1", "it has 100 clients"},
-	"disk-low":          {func(s *monitor.Snapshot) { s.FreeBytes = 1 << 30 }, "n1", "1024 MiB free, less than the mark of 2048 MiB"},
+	"storage-full":     {func(s *monitor.Snapshot) { s.StorageFull = true }, "", "Delete agents, or add space"},
+	"replicas-differ":  {func(s *monitor.Snapshot) { s.Diverged = errors.New("no two replicas agree") }, "n1", "no two replicas agree"},
+	"leader-missing":   {func(s *monitor.Snapshot) { s.Leads, s.Leader, s.Missed = false, "", []string{"n2", "n3"} }, "n1", "misses n2, n3. Start them"},
+	"certificate-ends": {func(s *monitor.Snapshot) { s.Certificate = lastDay() }, "n1", "renew the files of --tls-cert"},
+	"token-ends":       {func(s *monitor.Snapshot) { s.Tokens, s.Now = []condition.Token{{Lifetime: lastDay()}}, time.Now() }, "", "have just ended: 1,"},
+	"webhook-fails":    {func(s *monitor.Snapshot) { s.WebhookFailure = "the receiver answers 404" }, "n1", "answers 404"},
+	"clients-full":     {func(s *monitor.Snapshot) { s.ClientsFull = true }, "n1", "it has 100 clients"},
+	"disk-low": {func(s *monitor.Snapshot) {
+		s.FreeBytes, s.TotalBytes, s.StoreBytes, s.LogFileBytes = 1<<30, 10<<30, 6<<30, 1<<30
+	}, "n1", "1024 MiB free, less than the mark of 2048 MiB. The store takes 6144 MiB, the Raft log 1024 MiB, and other files 2048 MiB"},
+	"node-paused": {func(s *monitor.Snapshot) {
+		s.Paused, s.LongestPause = 9*time.Second, time.Second
+	}, "n1", "paused for 9s of the last minute, for up to 1s"},
+	"memory-low": {func(s *monitor.Snapshot) {
+		s.Oversized = []scrub.MemoryError{{Version: hawser.VersionRef{Agent: hawser.AgentID{Namespace: "shop", Name: "a"}}}}
+		s.Memory, s.NeededMemory = 512<<20, 1<<30
+	}, "n1", `needs 1024 MiB to rebuild agent "a" in namespace "shop"`},
 	"disk-slow":         {func(s *monitor.Snapshot) { s.Disk.Slowest = time.Second }, "n1", "takes up to 1s for an entry"},
 	"data-damaged":      {func(s *monitor.Snapshot) { s.Scrub = scrub.Stats{Repaired: 1} }, "n1", "1 contents were repaired"},
 	"log-long":          {func(s *monitor.Snapshot) { s.LogBytes = 3 << 30 }, "n1", "its log has 3072 MiB"},

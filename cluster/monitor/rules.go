@@ -26,7 +26,7 @@ const (
 	// maxDelay is the largest tolerated lag of a member in time.
 	maxDelay = 30 * time.Second
 	// alarmLogBytes is the log size above which an operator should act. It is twice the size that
-	// is always retained.
+	// a node retains without a lagging member.
 	alarmLogBytes = 2 << 30
 )
 
@@ -57,8 +57,34 @@ func diskLow(s *Snapshot) []condition.Finding {
 	if s.FreeBytes >= s.MinFreeBytes {
 		return nil
 	}
-	return s.finding("its disk has %d MiB free, less than the mark of %d MiB: free some, or add space. "+
-		"While no majority of the voters is above the mark, saves are refused", s.FreeBytes>>20, s.MinFreeBytes>>20)
+	other := s.TotalBytes - min(s.TotalBytes, s.FreeBytes+s.StoreBytes+s.LogFileBytes)
+	return s.finding("its disk has %d MiB free, less than the mark of %d MiB. The store takes %d MiB, the Raft log %d MiB, and other files %d MiB: "+
+		"free some, or add space. While no majority of the voters is above the mark, saves are refused",
+		s.FreeBytes>>20, s.MinFreeBytes>>20, s.StoreBytes>>20, s.LogFileBytes>>20, other>>20)
+}
+
+// maxPaused is the time per minute in which a healthy process may not run.
+const maxPaused = 5 * time.Second
+
+func nodePaused(s *Snapshot) []condition.Finding {
+	if s.Paused < maxPaused {
+		return nil
+	}
+	return s.finding("its process was paused for %v of the last minute, for up to %v at a time: it lacks CPU time or memory. "+
+		"Check its CPU quota, the load of its machine, and swapping", s.Paused.Round(100*time.Millisecond), s.LongestPause.Round(time.Millisecond))
+}
+
+func memoryLow(s *Snapshot) []condition.Finding {
+	if len(s.Oversized) == 0 {
+		return nil
+	}
+	agent := s.Oversized[0].Version.Agent
+	others := ""
+	if len(s.Oversized) > 1 {
+		others = ", and other agents are too large as well"
+	}
+	return s.finding("it has %d MiB of memory, but needs %d MiB to rebuild agent %q in namespace %q%s: give the node more memory, or keep the state smaller",
+		s.Memory>>20, (s.NeededMemory+1<<20-1)>>20, agent.Name, agent.Namespace, others)
 }
 
 func storageFull(s *Snapshot) []condition.Finding {

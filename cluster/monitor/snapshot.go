@@ -49,6 +49,17 @@ type Snapshot struct {
 	// are 0 if the disk has not been checked yet.
 	FreeBytes, MinFreeBytes uint64
 	StorageFull             bool
+	// TotalBytes is the size of the disk. StoreBytes and LogFileBytes are the space that the store and the
+	// log take. They are set only while the free space is below MinFreeBytes.
+	TotalBytes, StoreBytes, LogFileBytes uint64
+
+	// Paused is the time of the last minute in which the process did not run, and LongestPause is the
+	// longest of those pauses.
+	Paused, LongestPause time.Duration
+	// Oversized is the result of [scrub.Gate.Oversized]. If it is not empty, Memory is the node's memory,
+	// and NeededMemory is the memory with which the node could rebuild all those versions.
+	Oversized            []scrub.MemoryError
+	Memory, NeededMemory int64
 
 	// Diverged is the reason for refusing writes while replicas differ, or nil.
 	Diverged error

@@ -57,6 +57,8 @@ type ElectionInput struct {
 	Log    Log
 	// Fetching is set while the node fetches the state from another member.
 	Fetching bool
+	// Appending is the age of the node's log append in progress.
+	Appending time.Duration
 	// Asked is set if the voters were just polled about this leader and term. Answers holds the
 	// replies that arrived.
 	Asked   bool
@@ -145,6 +147,8 @@ func (e ElectionInput) ineligibleReason() string {
 		return "it is not a voter of the latest configuration"
 	case e.Fetching:
 		return "it is receiving the state"
+	case e.Appending >= SlowAppend:
+		return "its disk is stalled"
 	case e.Role != Follower:
 		return "raft does already"
 	case e.Attempted && e.SinceAttempt < minCampaignInterval:

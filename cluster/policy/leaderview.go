@@ -74,8 +74,8 @@ type LeaderView struct {
 	// Silent is the age of the last Raft contact. Heard is false if there has been no contact.
 	Silent time.Duration
 	Heard  bool
-	// Mute is the time for which all pings have gone unanswered. It is 0 after an answer, and if no
-	// ping was sent.
+	// Mute is the time for which all pings have gone unanswered, since the last pause of this process.
+	// It is 0 after an answer, and if no ping was sent.
 	Mute time.Duration
 	// Quiet is the age of the leader's last gossip packet, or 0 if none has arrived.
 	Quiet time.Duration
@@ -87,11 +87,14 @@ type LeaderView struct {
 	// Falters is set if recent pings went unanswered for longer than [FaltersAfter], or if another voter
 	// has recently suspected a poor leader.
 	Falters bool
+	// WasPaused is set if this node's own process was paused while it measured Answered and Falters. The
+	// node then cannot distinguish a lost answer from one that it read too late.
+	WasPaused bool
 }
 
 // Poor reports whether the leader answers few probes while the other voters answer well.
 func (s LeaderView) Poor() bool {
-	return s.MissesProbes() && s.Answered <= PoorlyAnswered
+	return !s.WasPaused && s.MissesProbes() && s.Answered <= PoorlyAnswered
 }
 
 // MissesProbes reports whether the other voters answer probes well and the leader does not. The node

@@ -5,8 +5,12 @@ package policy
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
+
+// SlowAppend is the append latency at which a node's log is too slow for it to lead.
+const SlowAppend = 500 * time.Millisecond
 
 const (
 	// transferThreshold is the time for which a command must be pending before the leader counts as
@@ -19,8 +23,6 @@ const (
 	// minLeaderDuration is the min time that a node leads before a transfer, so that leadership does
 	// not keep rotating while all nodes are degraded.
 	minLeaderDuration = 3 * time.Second
-	// slowAppend is the append latency at which a node's log is too slow for it to lead.
-	slowAppend = 500 * time.Millisecond
 	// A voter counts as reachable if it answered within freshContact. If gossip, which has other
 	// routes, sees it alive, the limit is gossipedContact.
 	freshContact, gossipedContact = 5 * time.Second, time.Minute
@@ -42,10 +44,15 @@ type LeaderStats struct {
 	Others []Successor
 }
 
+// HasSlowDisk reports whether the log of any voter, including the leader, is too slow for it to lead.
+func (t LeaderStats) HasSlowDisk() bool {
+	return t.Append >= SlowAppend || slices.ContainsFunc(t.Others, func(s Successor) bool { return s.Append >= SlowAppend })
+}
+
 // threshold returns the wait from which the leader counts as degraded. Uploads that fill a thin link
 // would slow any other leader too.
 func (t LeaderStats) threshold() time.Duration {
-	if t.Append >= slowAppend {
+	if t.Append >= SlowAppend {
 		return transferThreshold
 	}
 	transfer := time.Duration(t.WaitingBytes) * time.Second / minCommitRate
@@ -80,7 +87,7 @@ func TransferTarget(t LeaderStats) (to, reason string) {
 	well, furthest := 0, uint64(0)
 	for _, s := range t.Others {
 		reached := s.Contact <= freshContact || s.Alive && s.Contact <= gossipedContact
-		if !reached || s.Append >= slowAppend {
+		if !reached || s.Append >= SlowAppend {
 			continue
 		}
 		well++
@@ -92,7 +99,7 @@ func TransferTarget(t LeaderStats) (to, reason string) {
 		return "", ""
 	}
 	why := "the network to the other voters is slow"
-	if t.Append >= slowAppend {
+	if t.Append >= SlowAppend {
 		why = fmt.Sprintf("the leader takes %v to write a log entry", t.Append.Round(time.Millisecond))
 	}
 	return to, fmt.Sprintf("a command has waited for %v, and %s", waited.Round(time.Millisecond), why)

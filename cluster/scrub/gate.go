@@ -5,14 +5,16 @@ package scrub
 
 import (
 	"context"
-	"errors"
+	"math"
 	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/codec/delta"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
@@ -27,12 +29,26 @@ const (
 	batchContents = 8
 )
 
-// Gate limits concurrent rebuilds of large versions. Create one per node with [NewGate]. It is safe
-// for concurrent use.
-type Gate struct{ token chan struct{} }
+// Gate limits the concurrency and the memory of rebuilds of large versions. Create one per node with
+// [NewGate]. It is safe for concurrent use.
+type Gate struct {
+	// token has capacity 1. A caller that needs both takes it before memory.
+	token chan struct{}
+	// memory has budget bytes.
+	memory *semaphore.Weighted
+	budget int64
 
-// NewGate returns a Gate.
-func NewGate() *Gate { return &Gate{token: make(chan struct{}, 1)} }
+	mu        sync.Mutex // guards oversized
+	oversized map[hawser.AgentID]MemoryError
+}
+
+// Unlimited is the budget of a node whose memory is unknown.
+const Unlimited = math.MaxInt64
+
+// NewGate returns a Gate whose rebuilds may use budget bytes together.
+func NewGate(budget int64) *Gate {
+	return &Gate{token: make(chan struct{}, 1), memory: semaphore.NewWeighted(budget), budget: budget, oversized: map[hawser.AgentID]MemoryError{}}
+}
 
 // enter waits for exclusive access to the gate, or until ctx is done. The caller must call leave to
 // release the gate.
@@ -52,6 +68,9 @@ func (g *Gate) enter(ctx context.Context) (leave func(), err error) {
 // number that it did not cover, or 0 if none remains. If a version or one of its intermediate
 // states is large, Verify waits for exclusive access to the gate. It never holds the gate while it
 // calls yield. waited is the time spent waiting. If ctx is done first, the error is ctx's cause.
+//
+// If a version has intact contents, but does not fit into the budget, the Err of its verdict is a
+// [*MemoryError]. The caller must treat that version as neither good nor bad.
 func (g *Gate) Verify(
 	ctx context.Context, v GateView, id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool,
 ) (next uint64, waited time.Duration, err error) {
@@ -59,11 +78,12 @@ func (g *Gate) Verify(
 	if err != nil || len(numbers) == 0 {
 		return 0, 0, err
 	}
-	large, err := anyLarge(v, id, numbers)
+	sizes := newStateSizes(v, id)
+	largest, err := sizes.largest(numbers...)
 	if err != nil {
 		return 0, 0, err
 	}
-	if !large {
+	if largest <= Large {
 		more := true
 		_, err := v.Verify(id, numbers[0], numbers[len(numbers)-1], func(found history.Verdict) bool {
 			more = yield(found)
@@ -75,8 +95,12 @@ func (g *Gate) Verify(
 	if err != nil {
 		return 0, 0, err
 	}
+	if !g.fits(rebuildStates, largest) { // some of the versions may still fit
+		all = slices.Collect(slices.Chunk(numbers, 1))
+	}
+	streamed := &streamCheck{view: v, intact: map[table.Place]bool{}}
 	for _, some := range all {
-		verdicts, wait, err := g.verifyExclusive(ctx, v, id, some)
+		verdicts, wait, err := g.verifyBatch(ctx, sizes, streamed, some)
 		waited += wait
 		if err != nil {
 			return 0, waited, err
@@ -97,15 +121,43 @@ func nextIf(more bool, next uint64) uint64 {
 	return 0
 }
 
-// verifyExclusive verifies versions while holding exclusive access.
-func (g *Gate) verifyExclusive(ctx context.Context, v GateView, id hawser.AgentID, numbers []uint64) (verdicts []history.Verdict, waited time.Duration, err error) {
+// verifyBatch verifies versions that fit into the budget, or a single version that does not.
+func (g *Gate) verifyBatch(
+	ctx context.Context, sizes *stateSizes, streamed *streamCheck, numbers []uint64,
+) (verdicts []history.Verdict, waited time.Duration, err error) {
+	largest, err := sizes.largest(numbers...)
+	if err != nil {
+		return nil, 0, err
+	}
+	if g.fits(rebuildStates, largest) {
+		return g.verifyExclusive(ctx, sizes.view, sizes.agent, numbers, largest)
+	}
+	found, isComplete, err := streamed.verify(ctx, sizes.agent, numbers[0])
+	if err != nil {
+		return nil, 0, err
+	}
+	if !isComplete {
+		found.Err = g.checkFits(hawser.VersionRef{Agent: sizes.agent, Number: numbers[0]}, rebuildStates, largest)
+	}
+	return []history.Verdict{found}, 0, nil
+}
+
+// verifyExclusive verifies versions while holding exclusive access. Their states have at most size bytes.
+func (g *Gate) verifyExclusive(
+	ctx context.Context, v GateView, id hawser.AgentID, numbers []uint64, size int64,
+) (verdicts []history.Verdict, waited time.Duration, err error) {
 	start := time.Now()
 	leave, err := g.enter(ctx)
+	if err != nil {
+		return nil, time.Since(start), err
+	}
+	defer leave()
+	release, err := g.ReserveStates(ctx, hawser.VersionRef{Agent: id, Number: numbers[0]}, rebuildStates, size)
 	waited = time.Since(start)
 	if err != nil {
 		return nil, waited, err
 	}
-	defer leave()
+	defer release()
 	_, err = v.Verify(id, numbers[0], numbers[len(numbers)-1], func(found history.Verdict) bool {
 		verdicts = append(verdicts, found)
 		return ctx.Err() == nil
@@ -117,7 +169,8 @@ func (g *Gate) verifyExclusive(ctx context.Context, v GateView, id hawser.AgentI
 }
 
 // Do runs f, which rebuilds a state of size bytes. If the state is large, Do first waits for
-// exclusive access. It returns f's error, or ctx's cause if ctx is done first.
+// exclusive access. It returns f's error, or ctx's cause if ctx is done first. f must call
+// [Gate.Reserve] for its memory.
 func (g *Gate) Do(ctx context.Context, size int64, f func() error) error {
 	if size < Large {
 		return f()
@@ -137,6 +190,7 @@ type GateView interface {
 	Path(id hawser.AgentID, number uint64) (hawser.Version, history.Path, error)
 	ContentAt(segment uint64, position uint32) (c record.Content, stamp uint64, err error)
 	Load(c record.Content) (record.Content, error)
+	Part(upload [16]byte, index uint32) ([]byte, error)
 	Verify(id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool) (next uint64, err error)
 }
 
@@ -188,39 +242,6 @@ func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, nex
 	return live, next, nil
 }
 
-// anyLarge reports whether any of the versions is large, or is rebuilt through an intermediate
-// state that is large. If no version records the size of such a state, anyLarge reads the size from
-// the stored keyframe or delta.
-func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
-	known, unknown := map[table.Place]bool{}, []table.Place{}
-	for _, number := range numbers {
-		version, path, err := v.Path(id, number)
-		if err != nil {
-			return false, err
-		}
-		if version.Size > Large {
-			return true, nil
-		}
-		unknown = append(unknown, path.Places...)
-		known[path.Places[len(path.Places)-1]] = true
-	}
-	for _, at := range unknown {
-		if known[at] {
-			continue
-		}
-		known[at] = true
-		size, err := sizeAt(v, at)
-		// Ignore a missing or corrupt keyframe or delta, because no state can be rebuilt from it.
-		if err != nil && !errors.Is(err, hawser.ErrCorrupt) {
-			return false, err
-		}
-		if size > Large {
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
 // splitBatches splits a list of version numbers into batches that each need at most batchContents
 // keyframes or deltas. Consecutive versions that share their stored data, such as rollbacks, count
 // only once.
@@ -244,18 +265,4 @@ func splitBatches(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint
 		last = at
 	}
 	return append(all, numbers[begin:]), nil
-}
-
-// sizeAt returns the size of the state that results from the keyframe or delta stored at the given
-// segment and position.
-func sizeAt(v GateView, at table.Place) (int64, error) {
-	content, _, err := v.ContentAt(at.Segment, at.Position)
-	if err != nil || content.Kind == record.Keyframe {
-		return int64(content.Size), err
-	}
-	if content, err = v.Load(content); err != nil {
-		return 0, err
-	}
-	info, err := delta.Inspect(content.Data)
-	return info.Size, err
 }

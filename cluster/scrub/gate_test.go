@@ -58,6 +58,8 @@ func (f *fake) ContentAt(uint64, uint32) (record.Content, uint64, error) {
 
 func (f *fake) Load(record.Content) (record.Content, error) { panic("nothing is to load") }
 
+func (f *fake) Part([16]byte, uint32) ([]byte, error) { panic("nothing is in parts") }
+
 func (f *fake) Verify(id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool) (uint64, error) {
 	f.mu.Lock()
 	f.now++
@@ -90,7 +92,7 @@ func TestGate_Verify(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, f, start := NewGate(), &fake{n: 20, large: c.large}, time.Now()
+				g, f, start := NewGate(Unlimited), &fake{n: 20, large: c.large}, time.Now()
 				var all sync.WaitGroup
 				var waited [3]time.Duration
 				for i := range waited {
@@ -122,7 +124,7 @@ func TestGate_Verify(t *testing.T) {
 // holder continues, and the next caller gets in.
 func TestGate_CancelledLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, f := NewGate(), &fake{n: 1, large: true}
+		g, f := NewGate(Unlimited), &fake{n: 1, large: true}
 		leave, err := g.enter(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -148,7 +150,7 @@ func TestGate_CancelledLeaves(t *testing.T) {
 // Claim: other callers can rebuild large versions while the callback yield runs, because that
 // callback may block.
 func TestGate_YieldIsOutside(t *testing.T) {
-	g, f := NewGate(), &fake{n: 1, large: true}
+	g, f := NewGate(Unlimited), &fake{n: 1, large: true}
 	_, _, err := g.Verify(t.Context(), f, agentID("a"), 0, 0, func(history.Verdict) bool {
 		leave, err := g.enter(t.Context())
 		if err == nil {
@@ -231,8 +233,8 @@ func TestGate_StatesOnTheWay(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer v.Close()
-		if got, err := anyLarge(v, agentID("a"), []uint64{number}); got != want || err != nil {
-			t.Errorf("version %d is large: %v, %v", number, got, err)
+		if got, err := newStateSizes(v, agentID("a")).largest(number); (got > Large) != want || err != nil {
+			t.Errorf("version %d passes through %d bytes: %v", number, got, err)
 		}
 	}
 	for i, want := range []bool{false, false, true, true} {
@@ -246,7 +248,7 @@ func TestGate_StatesOnTheWay(t *testing.T) {
 	}
 	defer v.Close()
 	var got []uint64
-	next, _, err := NewGate().Verify(t.Context(), v, agentID("a"), 0, 0, func(found history.Verdict) bool {
+	next, _, err := NewGate(Unlimited).Verify(t.Context(), v, agentID("a"), 0, 0, func(found history.Verdict) bool {
 		got = append(got, found.Version.Number)
 		return found.Err == nil
 	})

@@ -32,7 +32,7 @@ type hanging struct {
 
 func (h *hanging) scrubber() *Scrubber {
 	return New(Config{
-		Self: "n0", View: func() (View, error) { return hangingView{h}, nil }, Gate: NewGate(), Peers: h, Leads: func() bool { return true },
+		Self: "n0", View: func() (View, error) { return hangingView{h}, nil }, Gate: NewGate(Unlimited), Peers: h, Leads: func() bool { return true },
 		Submit: func(_ context.Context, c fsm.Command) (fsm.Result, error) {
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -211,3 +211,5 @@ func TestScrubber_OneThatVerifiesIsEnough(t *testing.T) {
 		}
 	})
 }
+
+func (v hangingView) Part([16]byte, uint32) ([]byte, error) { return nil, errDown }

@@ -39,7 +39,8 @@ const (
 func (s *Scrubber) Suspect(version hawser.VersionRef) { s.suspects.add(version, time.Now()) }
 
 // Inspect rebuilds a version and returns a report on this node's copy. It serves one caller at a
-// time.
+// time. It returns a [*MemoryError] instead of a report if the node cannot rebuild the version, so that no
+// node counts this copy as a failed verification.
 func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (report Report, err error) {
 	select {
 	case s.inspecting <- struct{}{}:
@@ -53,10 +54,15 @@ func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (repo
 			return err
 		}
 		report = Report{SHA256: described.SHA256, State: described.State, Sums: sums}
+		var result error
 		_, _, err = s.cfg.Gate.Verify(ctx, v, version.Agent, version.Number, version.Number, func(found history.Verdict) bool {
+			result = found.Err
 			report.Verified = found.Err == nil
 			return false
 		})
+		if isMemoryError(result) {
+			return result
+		}
 		return err
 	})
 	return report, err
@@ -67,7 +73,7 @@ func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (repo
 func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 	own, err := s.Inspect(ctx, version)
 	switch {
-	case errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrVersionGone):
+	case errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrVersionGone), isMemoryError(err):
 		s.suspects.settle(version)
 		return
 	case err != nil:
@@ -198,7 +204,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 	}
 	s.counts.repaired.Add(int64(repaired))
 	again, err := s.Inspect(ctx, version)
-	if err == nil && again.Verified {
+	if (err == nil && again.Verified) || isMemoryError(err) { // the second case implies intact checksums
 		s.suspects.settle(version)
 		s.cfg.Logger.Error("replaced stored data that differed from the other voters' copies; check this node's disk and memory",
 			"version", version, "contents", repaired, "node", node)

@@ -30,7 +30,7 @@ func TestScrubber_PassResumesAfterRestarts(t *testing.T) {
 	const agents, stepsPerStart = 3 * skipAgents, 10
 	v := visited{agents: agents, looks: new(int), names: map[string]bool{}}
 	cfg := Config{
-		View: func() (View, error) { return v, nil }, Gate: NewGate(), Logger: slog.New(slog.DiscardHandler),
+		View: func() (View, error) { return v, nil }, Gate: NewGate(Unlimited), Logger: slog.New(slog.DiscardHandler),
 		FS: disk.OS, PositionFile: filepath.Join(t.TempDir(), "scrub"),
 	}
 	now := time.Now().Add(time.Hour) // in the future, so that no step runs out of time

@@ -52,7 +52,7 @@ func newReplicas(t *testing.T, n int) *replicas {
 	for i := range n {
 		r.open(i)
 		r.scrubbers = append(r.scrubbers, New(Config{
-			Self: name(i), View: func() (View, error) { return r.machine(i).View() }, Gate: NewGate(),
+			Self: name(i), View: func() (View, error) { return r.machine(i).View() }, Gate: NewGate(Unlimited),
 			Repair: func(f history.Repair) error { return r.machine(i).Repair(f) },
 			RepairPart: func(f history.Repair, index uint32, data []byte) error {
 				return r.machine(i).RepairPart(f, index, data)

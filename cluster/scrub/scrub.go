@@ -243,10 +243,22 @@ func (s *Scrubber) suspect(ctx context.Context) time.Duration {
 	start := time.Now()
 	version, ok := s.suspects.next(start)
 	if !ok {
+		s.pruneOversized()
 		return min(idlePause, s.cfg.Delay)
 	}
 	s.investigate(ctx, version)
 	return min(idlePause, time.Since(start))
+}
+
+// pruneOversized ends the reports about oversized versions that were removed.
+func (s *Scrubber) pruneOversized() {
+	if len(s.cfg.Gate.Oversized()) == 0 {
+		return
+	}
+	s.handleError("check oversized versions", s.view(func(v View) error {
+		s.cfg.Gate.forgetRemoved(v)
+		return nil
+	}))
 }
 
 // step does the most urgent verification and returns the pause before the next step.
@@ -374,6 +386,9 @@ func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
 func (s *Scrubber) found(v history.Verdict) {
 	if v.Err == nil {
 		s.counts.verified.Add(1)
+		return
+	}
+	if isMemoryError(v.Err) { // the gate has recorded the version
 		return
 	}
 	version := hawser.VersionRef{Agent: v.Version.Agent, Number: v.Version.Number}

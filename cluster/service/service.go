@@ -62,6 +62,8 @@ type Backend struct {
 	Proposer Proposer
 	Reads    Reads
 	Members  Members
+	// SharesSyncs is [propose.Proposer.SharesSyncs]. It may be nil.
+	SharesSyncs func() bool
 	// Leases tracks lease deadlines while the node is the leader, Health tracks the health of
 	// instances, and Hub delivers this node's events.
 	Leases *lease.Manager

@@ -101,7 +101,7 @@ func start(t *testing.T) (*Service, *leader) {
 	s := New(func() (hawser.Reason, string) { return hawser.ReasonStarting, "it is starting" })
 	s.Start(&Backend{
 		Access: guard, CheckFloor: func() error { return nil },
-		Self: "n1-00000000", Machine: machine, Hub: hub, Gate: scrub.NewGate(), Proposer: l, Reads: readsNow{}, Members: noMembers{},
+		Self: "n1-00000000", Machine: machine, Hub: hub, Gate: scrub.NewGate(scrub.Unlimited), Proposer: l, Reads: readsNow{}, Members: noMembers{},
 		Leader:   func() wire.Leader { return wire.Leader{ID: "n1-00000000", Address: "127.0.0.1:1"} },
 		Term:     func() uint64 { return 1 },
 		Conn:     func(string) (*grpc.ClientConn, error) { return nil, errors.New("there is no other node") },

@@ -6,6 +6,7 @@ package service
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 
 	"google.golang.org/protobuf/proto"
 
@@ -77,6 +78,14 @@ func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 			return err
 		}
 		defer closeView(view)
+		release, err := b.Gate.Reserve(ctx, view, state.Agent, int64(state.Size), state.Base.Number)
+		if errors.Is(err, hawser.ErrTooLarge) { // a keyframe is verified as a stream
+			return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "vote", Key: state.Agent.String(), Msg: err.Error() + "; send the whole state"}
+		}
+		if err != nil {
+			return err
+		}
+		defer release()
 		base, content, err := view.Materialise(state.Agent, state.Base.Number)
 		switch code := hawser.CodeOf(err); {
 		case code == hawser.CodeNotFound || code == hawser.CodeVersionGone || code == hawser.CodeCorrupt || err == nil && base.SHA256 != state.Base.SHA256:

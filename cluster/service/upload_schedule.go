@@ -32,6 +32,8 @@ const (
 //
 // Between regions, a part spends most of its time on the network. The scheduler then admits one part
 // for each partTime of the round trip, and those parts share one pause.
+//
+// While parts share slow syncs, they bypass the scheduler, and the proposer's window limits them instead.
 type uploadScheduler struct {
 	// free is a channel of capacity 1 that serves as a lock. While no part is being staged, it
 	// holds the time at which the last pause ends.

@@ -112,9 +112,8 @@ func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsE
 	return nil
 }
 
-// maxStaging is the maximum number of parts of one keyframe or delta in flight to the log. It is
-// enough to keep the log busy while the next parts arrive. With a distant majority it counts only the
-// queued parts, and the proposer's window limits the others.
+// maxStaging is the maximum number of parts of one keyframe or delta that wait in the proposer's queue.
+// It is enough to keep the log busy while the next parts arrive. The proposer limits the parts in flight.
 const maxStaging = 4
 
 // stager stages the parts of one content, a few at a time. put, wait and close must be called from
@@ -149,24 +148,22 @@ func (s *stager) put(part []byte) error {
 	case <-s.ctx.Done():
 		return context.Cause(s.ctx)
 	}
-	distance := s.b.Reads.Distance()
-	staged := s.b.scheduler.take(s.ctx, &s.b.Machine.Disk().Pacer, distance, s.last.Add(s.gap))
+	staged := func() {}
+	if s.b.SharesSyncs == nil || !s.b.SharesSyncs() {
+		staged = s.b.scheduler.take(s.ctx, &s.b.Machine.Disk().Pacer, s.b.Reads.Distance(), s.last.Add(s.gap))
+	}
 	index := s.next
 	s.next, s.last = s.next+1, time.Now()
 	freeSlot := sync.OnceFunc(func() { <-s.slots })
-	var onProposed func()
-	if distance > 0 {
-		onProposed = freeSlot
-	}
 	s.running.Go(func() {
 		defer freeSlot()
 		defer staged()
-		s.stagePart(s.ctx, index, part, onProposed)
+		s.stagePart(s.ctx, index, part, freeSlot)
 	})
 	return nil
 }
 
-// stagePart stages a part, unless an earlier attempt has done so. onProposed may be nil.
+// stagePart stages a part, unless an earlier attempt has done so.
 func (s *stager) stagePart(ctx context.Context, index uint32, data []byte, onProposed func()) {
 	if s.isRetry && s.b.isPartStaged(s.upload, index, data) {
 		return

@@ -33,24 +33,26 @@ func (l slowLog) Submit(context.Context, fsm.Command) (fsm.Result, error) {
 
 // Claim: while small commands are being committed, the parts of all saves are staged one at a time
 // with pauses, but no part is delayed beyond its save's limit. An idle node stages four parts at a
-// time. Method: saves of 8 parts, in virtual time.
+// time, as does a node whose parts share their syncs. Method: saves of 8 parts, in virtual time.
 func TestStager_TakesTurns(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
-		name      string
-		busy      bool
-		saves     int
-		gap, want time.Duration
+		name              string
+		busy, sharesSyncs bool
+		saves             int
+		gap, want         time.Duration
 	}{
-		{"idle", false, 1, maxPartGap, 2 * ms},
-		{"busy", true, 1, maxPartGap, 15 * ms},
-		{"two saves", true, 2, maxPartGap, 31 * ms},
-		{"a caller in a hurry", true, 1, 0, 2 * ms},
+		{"idle", false, false, 1, maxPartGap, 2 * ms},
+		{"busy", true, false, 1, maxPartGap, 15 * ms},
+		{"busy, with slow syncs", true, true, 1, maxPartGap, 2 * ms},
+		{"two saves", true, false, 2, maxPartGap, 31 * ms},
+		{"a caller in a hurry", true, false, 1, 0, 2 * ms},
 	} {
 		s, _ := start(t)
 		b := *s.backend.Load()
 		synctest.Test(t, func(t *testing.T) {
 			b.Proposer, b.scheduler = slowLog(ms), newUploadScheduler()
+			b.SharesSyncs = func() bool { return tt.sharesSyncs }
 			if tt.busy {
 				b.Machine.Disk().Pacer.Committed(ms)
 			}

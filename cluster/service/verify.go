@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -27,7 +28,8 @@ const (
 )
 
 // Verify implements hawserv1.StateServer. It verifies this node's copy of the data. Each agent is
-// read as of the time when it is verified.
+// read as of the time when it is verified. If the node lacks the memory for some versions, Verify checks all
+// others, and then returns an error that matches hawser.ErrTooLarge.
 func (s *Service) Verify(r *hawserv1.VerifyRequest, stream grpc.ServerStreamingServer[hawserv1.VerifyResponse]) error {
 	namespace, prefix, err := scopeOf(r.GetNamespace(), r.GetPrefix())
 	if err != nil {
@@ -68,6 +70,10 @@ type verification struct {
 	sum     hawserv1.VerifyResponse
 	// lastSent is the time of the last message.
 	lastSent time.Time
+	// skipped counts the versions that did not fit into the node's memory, and largest is the one that needs
+	// the most.
+	skipped int
+	largest scrub.MemoryError
 }
 
 // progressInterval is the interval between progress messages while one agent is being verified.
@@ -102,6 +108,10 @@ func (v *verification) run(namespace, prefix string) error {
 			after = id.Name
 		}
 		more = len(agents) > 0
+	}
+	if v.skipped > 0 {
+		return hawser.Errorf(hawser.CodeTooLarge, "verify", v.b.Self,
+			"the node has checked only the checksums of %d versions: %v; give the node more memory, or verify at a larger node", v.skipped, &v.largest)
 	}
 	v.sum.Header = v.b.nodeHeader()
 	return v.send(&v.sum)
@@ -179,15 +189,27 @@ func (v *verification) numbers(id hawser.AgentID, from uint64, report *hawserv1.
 	defer closeView(view)
 	var stopped error
 	next, _, err = v.b.Gate.Verify(v.stream.Context(), view, id, from, 0, func(found history.Verdict) bool {
-		report.Versions++
-		report.Bytes += uint64(found.Version.Size)
-		if found.Err != nil && len(report.GetBad()) < maxBad {
-			report.Bad = append(report.Bad, &hawserv1.BadVersion{Number: found.Version.Number, Reason: found.Err.Error()})
-		}
+		v.record(found, report)
 		if stopped = v.reading.Wait(v.stream.Context(), found.Bytes); stopped == nil {
 			stopped = v.sendProgress()
 		}
 		return stopped == nil
 	})
 	return next, errors.Join(err, stopped)
+}
+
+// record adds the result for one version to its agent's report.
+func (v *verification) record(found history.Verdict, report *hawserv1.VerifyResponse) {
+	if short, ok := errors.AsType[*scrub.MemoryError](found.Err); ok {
+		v.skipped++
+		if short.Needed > v.largest.Needed {
+			v.largest = *short
+		}
+		return
+	}
+	report.Versions++
+	report.Bytes += uint64(found.Version.Size)
+	if found.Err != nil && len(report.GetBad()) < maxBad {
+		report.Bad = append(report.Bad, &hawserv1.BadVersion{Number: found.Version.Number, Reason: found.Err.Error()})
+	}
 }

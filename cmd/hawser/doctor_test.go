@@ -156,7 +156,7 @@ func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...str
 		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--patience", "10s"}, args...)...)
 		e = cmdtest.Decode[doctorcmd.ReportView](t, got.Stdout)
 		e.Findings = slices.DeleteFunc(e.Findings, func(d doctorcmd.Finding) bool {
-			return slices.Contains([]string{"disk-slow", "disk-low", "voters-together"}, d.Name)
+			return slices.Contains([]string{"disk-slow", "disk-low", "node-paused", "voters-together"}, d.Name)
 		})
 		if !slices.Equal(slices.Sorted(slices.Values(findingNames(e.Findings))), want) {
 			return fmt.Errorf("it finds %s", got.Stdout)

@@ -34,7 +34,8 @@ type eraseScan struct {
 	// skipped is set if an erasure of the scan has failed.
 	skipped bool
 	// stuck holds, by segment, the runs of removed versions that cannot be erased. Erasing a run
-	// replaces it with one delta, and for these runs that delta would be too large.
+	// replaces it with one delta, and for these runs that delta would be too large, or the
+	// states would not fit into the node's memory.
 	stuck map[uint64]history.Erasure
 }
 
@@ -97,8 +98,19 @@ func (l *eraseScan) markStuck(e history.Erasure) {
 // eraseRun frees the bytes of one run of consecutive removed versions, unless their segment has
 // changed in the meantime.
 func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, err error) {
-	j.building.take()
-	defer j.building.release()
+	numbers := []uint64{e.Next}
+	if e.Base != 0 {
+		numbers = append(numbers, e.Base)
+	}
+	end, err := j.beginBuild(ctx, e.Agent, numbers...)
+	if errors.Is(err, hawser.ErrTooLarge) { // a condition reports the lack of memory
+		j.erasing.markStuck(e)
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer end()
 	c, staged, err := j.erasure(ctx, e)
 	if err != nil {
 		return false, err

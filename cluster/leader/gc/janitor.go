@@ -67,7 +67,7 @@ func withBookmarks(open func() (*fsm.View, error)) func() (view, error) {
 }
 
 // Janitor is the leader's garbage collection job; see the package comment. Its fields are required,
-// except for Full.
+// except for Full, Spare and Reserve.
 type Janitor struct {
 	// Garbage lists deleted agents with versions left to reclaim.
 	Garbage func(limit int) ([]hawser.AgentID, error)
@@ -76,6 +76,11 @@ type Janitor struct {
 	Level func() uint32
 	// Full reports whether the disks need the space of deleted agents. It may be nil.
 	Full func() bool
+	// Spare returns the bytes by which the cluster can grow before its disks are full. It may be nil.
+	Spare func() int64
+	// Reserve waits until the node has the memory to rebuild the given versions of an agent together. The
+	// error matches hawser.ErrTooLarge if the node is too small for that. Reserve may be nil.
+	Reserve func(ctx context.Context, id hawser.AgentID, numbers ...uint64) (release func(), err error)
 	// Pacer is the node's pacer for background work.
 	Pacer *flowcontrol.Pacer
 
@@ -86,7 +91,7 @@ type Janitor struct {
 	// open returns a view of the latest state.
 	open func() (view, error)
 	// proposing is held for one log entry and the pause after it, so that all tasks share one pace.
-	// building is held while a rebuilt state is in memory, and is taken first.
+	// building is held while a rebuilt state is in memory, and is taken first; see beginBuild.
 	proposing, building turn
 	paceMu              sync.Mutex // guards pace
 	pace                pace

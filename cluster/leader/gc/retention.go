@@ -55,6 +55,8 @@ type pass struct {
 	// began is the revision at the start of the pass, and revision is that of its latest scan. commands
 	// counts the revisions that the pass has caused itself.
 	began, revision, commands hawser.Revision
+	// maxSpare is the most spare disk space that the janitor has seen since the last pass.
+	maxSpare int64
 }
 
 // isPaused reports whether retention is paused during a restore, or after a restore or a recovery.
@@ -150,7 +152,7 @@ func (j *Janitor) scan() outcome {
 		}
 		stamp := v.RetentionStamp()
 		if !p.running || p.stamp != stamp {
-			if stamp == p.stamp && time.Since(p.started) < j.prunable.interval(v.Info().Revision) {
+			if stamp == p.stamp && time.Since(p.started) < j.prunable.interval(v.Info().Revision) && !j.areDisksFilling() {
 				return errNotDue
 			}
 			if err := j.prunable.begin(v, j.term.Now()); err != nil {
@@ -181,6 +183,20 @@ func (j *Janitor) scan() outcome {
 	}
 	p.gaps = gapsOf(p.due)
 	return unfinished
+}
+
+// fillingShare is the fraction of the spare disk space whose use starts a pass before its time.
+const fillingShare = 8
+
+// areDisksFilling reports whether the cluster has used 1/fillingShare of its spare space since the last
+// pass. On small disks, the versions that accumulate during passInterval would not fit.
+func (j *Janitor) areDisksFilling() bool {
+	if j.Spare == nil {
+		return false
+	}
+	p, spare := &j.pass, j.Spare()
+	p.maxSpare = max(p.maxSpare, spare)
+	return p.maxSpare > 0 && p.maxSpare-spare > p.maxSpare/fillingShare
 }
 
 // These errors end a scan early.

@@ -151,8 +151,11 @@ func (j *Janitor) rewriteFound(ctx context.Context, batch *rewriteBatch, id haws
 // replace builds the keyframe for r and adds it to batch, if the rewrite still pays off at the
 // keyframe's actual size. It proposes a full batch. It reports whether the janitor should continue with the agent.
 func (j *Janitor) replace(ctx context.Context, batch *rewriteBatch, r history.Rewrite, idle time.Duration) bool {
-	j.building.take()
-	defer j.building.release()
+	end, err := j.beginBuild(ctx, r.Agent, r.Number)
+	if err != nil {
+		return errors.Is(err, hawser.ErrTooLarge) // a condition reports the lack of memory
+	}
+	defer end()
 	content, parts, err := j.keyframe(r)
 	if errors.Is(err, hawser.ErrVersionGone) || errors.Is(err, hawser.ErrNotFound) {
 		return true // the version was removed in the meantime
@@ -178,6 +181,25 @@ func (j *Janitor) replace(ctx context.Context, batch *rewriteBatch, r history.Re
 		return j.flush(ctx, batch)
 	}
 	return true
+}
+
+// beginBuild waits until the janitor may rebuild the given versions of an agent together. The caller must
+// call end when it has dropped the states. The error matches hawser.ErrTooLarge if they do not fit into
+// the node's memory.
+func (j *Janitor) beginBuild(ctx context.Context, id hawser.AgentID, numbers ...uint64) (end func(), err error) {
+	j.building.take()
+	if j.Reserve == nil {
+		return j.building.release, nil
+	}
+	release, err := j.Reserve(ctx, id, numbers...)
+	if err != nil {
+		j.building.release()
+		return nil, err
+	}
+	return func() {
+		release()
+		j.building.release()
+	}, nil
 }
 
 // keyframe builds a keyframe of the version that r names, and verifies that the keyframe decodes to

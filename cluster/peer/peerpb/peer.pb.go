@@ -381,8 +381,11 @@ type TermRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// leader is the id of the calling leader, and term is the Raft term in which it is ready to
 	// serve.
-	Leader        string `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
-	Term          uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Leader string `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
+	Term   uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// If set, the node first writes to its disk, and reports the duration of that write in append_micros.
+	// It abandons the wait once the disk counts as too slow for a leader. Older nodes ignore the field.
+	ProbeDisk     bool `protobuf:"varint,3,opt,name=probe_disk,json=probeDisk,proto3" json:"probe_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -429,6 +432,13 @@ func (x *TermRequest) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *TermRequest) GetProbeDisk() bool {
+	if x != nil {
+		return x.ProbeDisk
+	}
+	return false
 }
 
 type TermResponse struct {
@@ -2556,10 +2566,12 @@ const file_peer_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12.\n" +
 	"\amembers\x18\x03 \x03(\v2\x14.hawser.peer.v1.NodeR\amembers\x12%\n" +
-	"\x0eleader_address\x18\x04 \x01(\tR\rleaderAddress\"9\n" +
+	"\x0eleader_address\x18\x04 \x01(\tR\rleaderAddress\"X\n" +
 	"\vTermRequest\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"\x99\x04\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1d\n" +
+	"\n" +
+	"probe_disk\x18\x03 \x01(\bR\tprobeDisk\"\x99\x04\n" +
 	"\fTermResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +

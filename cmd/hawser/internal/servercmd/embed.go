@@ -16,7 +16,8 @@ func ServeWhile(ctx context.Context, cfg cluster.Config, use func(context.Contex
 	raiseTimerSlack()
 	defer tuneGC(ctx, false)()
 	// The node shares its machine with the agents, so its caches do not grow with the machine.
-	cfg.Resources.CacheSize = min(cluster.ResourcesFor(availableMemory(), 1).CacheSize, cluster.DefaultCacheSize)
+	cfg.Resources.Memory = availableMemory()
+	cfg.Resources.CacheSize = min(cluster.ResourcesFor(cfg.Resources.Memory, 1).CacheSize, cluster.DefaultCacheSize)
 	node, err := cluster.Open(ctx, cfg)
 	if err != nil {
 		return err

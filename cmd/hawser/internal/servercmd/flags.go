@@ -74,7 +74,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagZone, Usage: "`NAME` of this node's failure domain; if all nodes have one, the cluster spreads its voters over the zones"},
 		&cli.BoolFlag{Name: flagNeverVote, Usage: "keep this node a standby, such as a copy at a distant site; excludes --bootstrap-expect"},
 		&cli.StringFlag{Name: flagLogStore, Value: "wal", Usage: "Raft log `STORE`: wal or boltdb"},
-		&cli.Int64Flag{Name: flagMinFreeDisk, Usage: "treat the disk as full below this number of free `BYTES`; a negative value disables the check", DefaultText: "5 % of the disk, at least 2 GiB"},
+		&cli.Int64Flag{Name: flagMinFreeDisk, Usage: "treat the disk as full below this number of free `BYTES`; a negative value disables the check", DefaultText: "5 % of the disk, at least 2 GiB, at most a quarter"},
 		&cli.StringFlag{Name: flagCacheSize, Usage: "total `SIZE` of the node's caches, such as 2GiB", DefaultText: "an eighth of the memory, from 32MiB to 16GiB"},
 		&cli.StringFlag{Name: flagCatchUpRate, Usage: "send the store to new or lagging nodes at up to `SIZE` per second", DefaultText: defaultRateText},
 		&cli.StringFlag{Name: flagBackupRate, Usage: "read the store for a scheduled backup at up to `SIZE` per second", DefaultText: defaultRateText},

@@ -4,6 +4,9 @@
 package statecmd
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
@@ -47,7 +50,12 @@ type badVersionView struct {
 
 func verify(env *cmdutil.Env, c *cli.Context, conn *client.Client, prefix string) error {
 	view := VerifyView{Bad: []badVersionView{}}
+	var incomplete error
 	for agent, err := range conn.Verify(c.Context, prefix) {
+		if errors.Is(err, hawser.ErrTooLarge) { // the node reports its lack of memory after the last agent
+			incomplete = cmp.Or(errors.Unwrap(err), err) // the wrapper would claim an interruption
+			break
+		}
 		if err != nil {
 			return err
 		}
@@ -67,5 +75,5 @@ func verify(env *cmdutil.Env, c *cli.Context, conn *client.Client, prefix string
 	if err == nil && len(view.Bad) > 0 {
 		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "verify", Msg: cmdutil.Plural(len(view.Bad), "version") + " cannot be restored; older versions may be intact"}
 	}
-	return err
+	return cmp.Or(err, incomplete)
 }
