@@ -81,6 +81,7 @@ var kinds = map[string]kind{
 
 	"slow-disk-one": {targets: one, do: (*injection).slowDisk}, "slow-disk-leader": {targets: leader, do: (*injection).slowDisk},
 	"slow-majority":    {targets: leader, do: (*injection).slowMajority},
+	stallDisks:         {targets: several, do: (*injection).stallDisks},
 	"hung-disk-leader": {targets: leader, do: (*injection).hungDisk},
 	"full-disk-one":    {targets: one, do: (*injection).fullDisk}, "full-disk-all": {targets: all, do: (*injection).fullDisk},
 	"sync-error-one": {targets: one, do: (*injection).syncError},

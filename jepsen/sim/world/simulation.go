@@ -88,6 +88,7 @@ func (w *world) live(ctx context.Context, l life) (left *bucket.Bucket, err erro
 			return nil, err
 		}
 		w.checkLayout(ctx)
+		w.checkStalls(ctx)
 		return nil, nil
 	}
 	if err := w.prepareBackups(ctx, l); err != nil {
