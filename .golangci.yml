@@ -162,7 +162,7 @@ linters:
       - linters: [contextcheck]
         text: background->background
       # Programs print, exit and read the environment.
-      - path: ^(cmd|examples|jepsen|deploy/packaging|tests/(fleet|interruptions|network)|tools|sdk/eino/example)/
+      - path: ^(cmd|examples|jepsen|deploy/packaging|tests/(fleet|interruptions|network|trials/volume)|tools|sdk/eino/example)/
         linters: [forbidigo]
         text: in cmd only
       # These are read in the manual, where a remark for the linter says nothing.

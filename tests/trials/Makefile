@@ -102,6 +102,12 @@ large-store: ## save, restore, restart and catch up with a store of ten times a 
 	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./tests/trials -args -growth.memory=$(or $(MEMORY),256) \
 		-growth.agents=$$((400 * $(or $(MEMORY),256))) -growth.versions=10 -growth.size=2500 -growth.clients=64 -growth.duration=$(or $(DURATION),20s)
 
+# PART selects stalls, small-volume, small-node or large-saves. PROGRAM replaces the nodes' program.
+disks: ## run nodes on slow, stalled and small volumes and in 512 MiB, and compare large saves with etcd's and BASELINE's (as root; needs FUSE)
+	$(GO) -C tools/bench build -o '$(CURDIR)/bin/bench' .
+	$(GO) test -count=1 -v -timeout 60m -exec 'unshare --mount' -run '^TestDisks$$/$(PART)' ./tests/trials -args -disks.bench='$(CURDIR)/bin/bench' \
+		-disks.program='$(abspath $(PROGRAM))' -disks.baseline='$(abspath $(BASELINE))' -disks.rounds=$(or $(ROUNDS),3) -disks.duration=$(or $(DURATION),8s)
+
 clusters: ## compare the saves of 1, 2 and 4 independent clusters whose nodes have equal CPU quotas (as root)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestIndependentClusters$$' ./tests/trials -args -clusters.duration=$(or $(DURATION),8s) -clusters.rounds=$(or $(ROUNDS),3)
 
