@@ -18,6 +18,9 @@ var _ twoPhaseBank = (*hawserStore)(nil)
 
 // saveAccounts relies on the handles, which make each save conditional on the previous version.
 func (s *hawserStore) saveAccounts(ctx context.Context, n int, next accountPair) error {
+	if next[0].padding > 0 && next[0].version == 1 { // two large states do not fit into one atomic save
+		return errors.Join(s.save(ctx, n, next[0].name, next[0].state()), s.save(ctx, n, next[1].name, next[1].state()))
+	}
 	saveOf := func(a account) client.Saving { return client.SaveOf(s.agent(n, a.name), a.state()) }
 	_, err := s.client(n).SaveAll(ctx, saveOf(next[0]), saveOf(next[1]))
 	return err
