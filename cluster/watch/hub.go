@@ -112,9 +112,11 @@ func (h *Hub) OnApplied(applied []fsm.Applied) {
 }
 
 func (h *Hub) takeLocked(res *fsm.Result) {
-	if res.Revision > h.head+1 {
-		// A command advances the revision by at most one, so a gap means that the state was
-		// replaced or imported.
+	next := h.head + 1
+	if res.Txn != nil { // a transaction without a record begins at a revision without events
+		next++
+	}
+	if res.Revision > next { // the state was replaced or imported
 		h.restartLocked(res.Revision - 1)
 	}
 	h.head = max(h.head, res.Revision)

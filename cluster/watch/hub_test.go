@@ -243,3 +243,14 @@ func TestHub_MachineIsReplaced(t *testing.T) {
 		t.Errorf("%d events, %v", len(got), err)
 	}
 }
+
+// The revision that a transaction without a record skips does not make the watchers read the event log.
+func TestHub_TransactionSkipsARevision(t *testing.T) {
+	h := start(t, &log{}, Config{})
+	s := subscribe(t, h, Filter{}, 0)
+	event := hawser.Event{Kind: hawser.EventTxnCommitted, Revision: 2, Name: hawser.AgentID{Namespace: "default", Name: "a"}}
+	h.OnApplied([]fsm.Applied{{Results: []fsm.Result{{Revision: 2, Txn: &hawser.TxnInfo{}, Events: []hawser.Event{event}}}}})
+	if events, step, err := s.poll(); err != nil || step == readLog || len(events) != 1 {
+		t.Errorf("got %v and the step %d (%v), want the event from memory", events, step, err)
+	}
+}
