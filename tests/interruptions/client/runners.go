@@ -161,6 +161,7 @@ func (p *program) servedVote(ctx context.Context) (any, error) {
 	defer stop()
 	service := agent.Service[state]{Prefix: "a", Config: p.stopping(stop)}
 	service.Config.Participant.Prepare = prepare
+	service.Config.Participant.Rollback = func(context.Context, hawser.TxnID) error { return nil } // the rows name the requests of stored votes
 	return true, agent.Serve(ctx, p.db, service, p.once(receive))
 }
 
