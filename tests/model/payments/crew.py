@@ -77,8 +77,7 @@ class Crew:
         with self._stage.lock:
             self._processes[name] = self._stage.start(name, arguments, env=env)
         self._stage.count(f"{language} under {mode}")
-        if language == "go":
-            self._stage.count(f"go with {votes} votes")
+        self._stage.count(f"{language} with {votes} votes")
 
     def restart(self, name: str, rejected: str = "none") -> None:
         """Kill a member's process, end its claim, and start another process."""

@@ -10,7 +10,7 @@ import { sendDeltas } from "./deltas.mjs"; // the test copies it beside this fil
 
 const TTL = 60_000;
 const LONG = 300_000; // no step or transfer may expire on a busy machine
-const [agent, rejected, mode] = process.argv.slice(2);
+const [agent, rejected, mode, votes] = process.argv.slice(2);
 
 async function report(kind, value) {
   const socket = connect(Number(process.env.WORLD), "127.0.0.1");
@@ -84,4 +84,5 @@ async function prepare(state, request) {
 const check = (state) => !state.spoiled && state.receipts.every(({ txn }) => txn !== rejected);
 
 const hawser = sendDeltas(new Hawser());
-await hawser[mode](agent, step, { start: {}, prepare, check, ttl: TTL, stepLimit: LONG, log: console.error });
+const options = { start: {}, prepare, check, storedVotes: votes === "stored" };
+await hawser[mode](agent, step, { ...options, ttl: TTL, stepLimit: LONG, log: console.error });

@@ -95,4 +95,7 @@ def check(state: Any) -> bool:
 if __name__ == "__main__":
     send_deltas()
     start = getattr(Hawser(), sys.argv[3])
-    start(sys.argv[1], step, start={}, prepare=prepare, check=check, ttl=TTL, step_limit=LONG)
+    votes = {"stored_votes": True} if sys.argv[4] == "stored" else {}
+    start(
+        sys.argv[1], step, start={}, prepare=prepare, check=check, ttl=TTL, step_limit=LONG, **votes
+    )
