@@ -133,7 +133,7 @@ func (a *Agent) loadForVote(ctx context.Context, number uint64, schema string) (
 	cached := cache.acquire(a.id)
 	defer cache.release(cached)
 	if cached != nil && cached.number == number && cached.generation == a.client.Generation() && len(cached.state) > 0 {
-		found := &votedState{cachedState: cachedState{versionMeta: cached.versionMeta, state: cached.state}}
+		found := &votedState{versionMeta: cached.versionMeta, state: cached.state}
 		if !cached.isShared {
 			found.state = slices.Clone(cached.state)
 		}
@@ -144,7 +144,7 @@ func (a *Agent) loadForVote(ctx context.Context, number uint64, schema string) (
 	if err != nil {
 		return nil, err
 	}
-	return &votedState{cachedState: cachedState{versionMeta: at, state: cp.State}, version: cp.Version}, nil
+	return &votedState{versionMeta: at, state: cp.State, version: cp.Version}, nil
 }
 
 // askFor describes the ask m to the voter.

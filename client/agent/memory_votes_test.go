@@ -185,7 +185,7 @@ func TestVotes_AheadKeepsReferences(t *testing.T) {
 				failures := make([]error, 10)
 				var callers sync.WaitGroup
 				for i := range failures {
-					callers.Go(func() { failures[i] = transactAll(t.Context(), c, "", "a") })
+					callers.Go(func() { failures[i] = transactAll(t.Context(), c, "", "a") }) //nolint:contextcheck // these are not the step's transactions
 				}
 				callers.Wait()
 				return errors.Join(failures...)
