@@ -291,7 +291,7 @@ def _cancel_abandoned(execution: Execution) -> None:
                 "run %r cannot cancel a child for which it no longer waits: %s", execution.id, error
             )
             if error.retry == "never":
-                return None
+                return
         if now() >= began + claim.linger:
             claim.close()  # the next owner replays the run, and cancels them
         concurrent.futures.wait([claim.over], MAX_PAUSE)
