@@ -87,6 +87,7 @@ var samples = map[string]sample{
 	"POST /v1/transactions":         {body: `{"participants": [{"agent": "plain"}]}`},
 	"POST /v1/transactions/{id}":    {body: `{"agent": "plain", "reason": "r"}`},
 	"PUT /v1/transaction-log":       {body: `{"keep_ms": 86400000}`},
+	"POST /v1/votes":                {query: "sequence=1&session=" + strings.Repeat("a", 32), body: `{"messages": [{"type": "attach", "agent": "plain"}]}`},
 	"PUT /v1/votes/{name}":          {query: "txn=t", body: "{}", headers: []string{`If-Match: "2"`}},
 	"POST /v1/votes/{name}":         {query: "txn=t", body: `{"yes": true}`},
 	"DELETE /v1/votes/{name}":       {query: "txn=t"},
