@@ -10,6 +10,7 @@ import dataclasses
 import math
 import threading
 from collections.abc import Callable, Mapping
+from concurrent.futures import Future
 from typing import Any
 
 from .._base.errors import Corrupt, Invalid, OwnershipLost, from_problem
@@ -257,7 +258,8 @@ class _Loader:
         """
         is_migrated = ask.schema != self.state_schema.schema
         try:
-            return in_thread(self._read, name, ask, is_here=not is_migrated).result(self._limit)
+            reading: Future[Base] = in_thread(self._read, name, ask, is_here=not is_migrated)
+            return reading.result(self._limit)
         except Corrupt, Invalid:
             in_thread(self._roll_back, name).result(self._limit)
             raise
