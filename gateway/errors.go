@@ -95,7 +95,8 @@ type problem struct {
 	Key     string            `json:"idempotency_key,omitempty" doc:"outcome_unknown: the Idempotency-Key for the retry, if the request had none"`
 	Seen    string            `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen value for the retry"`
 
-	HoldsLimit bool `json:"holds_limit,omitempty" doc:"the reason inbox_full: the recipient waits for a concurrency limit under which the saving agent's claim counts, so release that claim"`
+	HoldsLimit bool       `json:"holds_limit,omitempty" doc:"the reason inbox_full: the recipient waits for a concurrency limit under which the saving agent's claim counts, so release that claim"`
+	Inbox      *inboxNeed `json:"inbox,omitempty" doc:"the reason inbox_full: what the save needs of another agent's inbox. Pass it to /v1/queues/postpone if you give the step up"`
 
 	Remaining []string `json:"remaining,omitempty" doc:"refused, with the reason erasure_incomplete: the first 1000 agents that remain"`
 }
@@ -127,7 +128,9 @@ func describe(err error) problem {
 		}
 	}
 	p.Agent = refusingRecipient(err)
-	_, p.HoldsLimit = errors.AsType[*wire.HeldLimitError](err)
+	if e, ok := errors.AsType[*wire.FullInboxError](err); ok {
+		p.Inbox, p.HoldsLimit = viewInboxNeed(e.Need), e.HoldsLimit
+	}
 	if e, ok := errors.AsType[*hawser.FencedError](err); ok {
 		p.Owner = e.Owner
 	}

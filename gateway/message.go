@@ -155,8 +155,10 @@ func (s *Server) endSessions(ctx context.Context, in *endSessionsRequest) (out e
 
 type receiveRequest struct {
 	named
-	After uint64 `query:"after" doc:"only messages with a higher number"`
-	Wait  millis `query:"wait_ms" doc:"how long to wait for the first message, up to 60000"`
+	After   uint64 `query:"after" doc:"only messages with a higher number"`
+	Wait    millis `query:"wait_ms" doc:"how long to wait for the first message, up to 60000"`
+	Limit   uint64 `query:"limit" doc:"max number of messages; default and max: 100"`
+	Answers bool   `query:"answers" doc:"only answers to questions: the messages with the label hawser.answers"`
 }
 
 type receiveAnswer struct {
@@ -165,7 +167,7 @@ type receiveAnswer struct {
 
 // receive returns the messages in an inbox, and waits if it is empty.
 func (s *Server) receive(ctx context.Context, in *receiveRequest) (*receiveAnswer, error) {
-	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(in.id), After: in.After}
+	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(in.id), After: in.After, Limit: uint32(min(in.Limit, math.MaxUint32)), Answers: in.Answers}
 	found, err := poll(ctx, s, in.Wait, func(waiting context.Context) ([]*hawserv1.Message, error) { return s.inbox(ctx, waiting, req) })
 	return &receiveAnswer{jsonview.All(jsonview.All(found, wire.MessageFromProto), jsonview.OfMessage)}, err
 }

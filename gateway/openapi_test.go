@@ -69,7 +69,9 @@ type document struct {
 
 // inBothDirections lists the types that appear in both requests and responses. Each has a second
 // schema for requests.
-var inBothDirections = []reflect.Type{reflect.TypeFor[jsonview.LimitValues](), reflect.TypeFor[jsonview.Rules](), reflect.TypeFor[jsonview.Ref]()}
+var inBothDirections = []reflect.Type{
+	reflect.TypeFor[jsonview.LimitValues](), reflect.TypeFor[jsonview.Rules](), reflect.TypeFor[jsonview.Ref](), reflect.TypeFor[inboxNeed](),
+}
 
 func (d document) request(t reflect.Type) object {
 	d.isRequest = true

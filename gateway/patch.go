@@ -35,6 +35,25 @@ func (c *carrying) patch(ctx context.Context, a *client.Agent, base uint64, diff
 	return nil, needsWhole(a, fmt.Sprintf("version %d does not exist", base))
 }
 
+// restoreDelta restores a state as a delta against in.Base, or whole if the cluster has no such delta.
+func (s *Server) restoreDelta(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
+	if in.Base == 0 || in.BaseHash == (hexHash{}) || in.Range != (span{}) {
+		return nil, invalid("base", "requires both base and base_sha256, and cannot be combined with Range")
+	}
+	base, err := in.agent().ShowVersion(ctx, in.Base, client.Stale())
+	if errors.Is(err, hawser.ErrNotFound) { // the node may not have applied that version yet
+		base, err = in.agent().ShowVersion(ctx, in.Base, in.Consistency.options()...)
+	}
+	if err != nil || base.SHA256 != hawser.Hash(in.BaseHash) { // the restore reports any error that is not about the base
+		return s.restoreFrom(ctx, in, client.Checkpoint{}, false)
+	}
+	out, err := s.restoreFrom(ctx, in, client.Checkpoint{Version: base}, true)
+	if err == nil && out.delta != nil {
+		out.DeltaOf = mediaType(out.found)
+	}
+	return out, err
+}
+
 func needsWhole(a *client.Agent, why string) error {
 	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: a.ID().String(), Msg: why + "; send the whole state"}
 }

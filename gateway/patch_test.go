@@ -5,6 +5,7 @@ package gateway_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -46,5 +47,49 @@ func TestSave_KeepsTheCallersDelta(t *testing.T) {
 			}
 			state = next
 		}
+	})
+}
+
+// A caller that names the version that it has gets one delta, or else the whole state.
+func TestRestore_FromABase(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
+		states := [][]byte{nil, make([]byte, 100_000)}
+		_, _ = rand.NewChaCha8([32]byte{}).Read(states[1])
+		for number := 1; number <= 4; number++ {
+			a.call("PUT", "/v1/state/x", string(states[number]), "Content-Type: text/plain").want(t, 201, "")
+			states = append(states, fmt.Appendf(slices.Clip(states[number]), "message %d", number))
+		}
+		get := func(base int, state []byte, more string) answer {
+			return a.call("GET", fmt.Sprintf("/v1/state/x?base=<v%d>&base_sha256=%x%s", base, sha256.Sum256(state), more), "").want(t, 200, "")
+		}
+		for _, c := range []struct{ base, version int }{{1, 4}, {3, 4}, {4, 4}, {1, 2}} {
+			got := get(c.base, states[c.base], fmt.Sprintf("&version=<v%d>", c.version))
+			state, err := delta.Apply(states[c.base], []byte(got.body), 1<<20)
+			if err != nil || !bytes.Equal(state, states[c.version]) {
+				t.Fatalf("%+v: the delta does not produce the state: %v", c, err)
+			}
+			if len(got.body) > 100 || got.body[0] != 0x10 {
+				t.Errorf("%+v: got %d bytes of format %#x, want a short delta of format 0x10", c, len(got.body), got.body[0])
+			}
+			types := got.Header.Get("Content-Type") + " " + got.Header.Get("Hawser-Content-Type")
+			if want := "application/vnd.hawser.delta text/plain"; types != want {
+				t.Errorf("%+v: got the types %q, want %q", c, types, want)
+			}
+		}
+		for name, c := range map[string]struct {
+			got  answer
+			want []byte
+		}{
+			"another hash":    {get(2, states[1], ""), states[4]},
+			"unknown version": {get(9, states[1], ""), states[4]},
+			"a later version": {get(4, states[4], "&version=<v2>"), states[2]},
+		} {
+			if c.got.body != string(c.want) || c.got.Header.Get("Content-Type") != "text/plain" {
+				t.Errorf("%s: got %d bytes of %s, want the whole state", name, len(c.got.body), c.got.Header.Get("Content-Type"))
+			}
+		}
+		a.call("GET", "/v1/state/x?base=1", "").want(t, 400, "invalid")
+		a.call("GET", "/v1/state/x?base=1&base_sha256=ab", "").want(t, 400, "invalid")
 	})
 }

@@ -24,15 +24,17 @@ type dueRequest struct {
 	space
 	lasting
 	Due struct {
-		Prefix    string     `json:"prefix" required:"true" exact:"true" doc:"the prefix of the queues, in whole path segments"`
-		Serve     bool       `json:"serve,omitempty" doc:"register the prefix as served: its agents are then in its queue without the label hawser.queue"`
-		WakeLabel string     `json:"wake_label,omitempty" doc:"with serve: a label that holds the wake time of agents without the label hawser.wake. Claims from such a prefix only reserve its agents, and do not fence writes"`
-		Queues    []dueTopic `json:"queues,omitempty" doc:"up to 4096 topics; default: the empty topic"`
-		Leases    []nonce    `json:"leases" required:"true" doc:"one new id of 32 random hex digits for each agent that the caller can take, 1 to 64. A retry with the same ids returns the same claims and renews their leases"`
-		TTL       uint32     `json:"ttl_ms,omitempty" doc:"how long each lease lasts without a renewal: 500 to 3600000; default: 3000"`
-		Wait      uint32     `json:"wait_ms,omitempty" doc:"how long to wait for a due agent, up to 60000"`
-		Instance  string     `json:"instance,omitempty" doc:"name of the process that holds the leases; default: http"`
-		Agent     string     `json:"agent,omitempty" exact:"true" doc:"claim only this agent, even if it is not due, and wait only for its limit"`
+		Prefix      string     `json:"prefix" required:"true" exact:"true" doc:"the prefix of the queues, in whole path segments"`
+		Serve       bool       `json:"serve,omitempty" doc:"register the prefix as served: its agents are then in its queue without the label hawser.queue"`
+		WakeLabel   string     `json:"wake_label,omitempty" doc:"with serve: a label that holds the wake time of agents without the label hawser.wake. Claims from such a prefix only reserve its agents, and do not fence writes"`
+		Queues      []dueTopic `json:"queues,omitempty" doc:"up to 4096 topics; default: the empty topic"`
+		Leases      []nonce    `json:"leases" required:"true" doc:"one new id of 32 random hex digits for each agent that the caller can take, 1 to 64. A retry with the same ids returns the same claims and renews their leases"`
+		TTL         uint32     `json:"ttl_ms,omitempty" doc:"how long each lease lasts without a renewal: 500 to 3600000; default: 3000"`
+		Wait        uint32     `json:"wait_ms,omitempty" doc:"how long to wait for a due agent, up to 60000"`
+		Instance    string     `json:"instance,omitempty" doc:"name of the process that holds the leases; default: http"`
+		Agent       string     `json:"agent,omitempty" exact:"true" doc:"claim only this agent, even if it is not due, and wait only for its limit"`
+		MaxState    uint32     `json:"max_state,omitempty" doc:"the size in bytes above which a claim omits its state; default and max: 262144"`
+		MaxMessages uint32     `json:"max_messages,omitempty" doc:"max number of messages in one claim; default and max: 100"`
 	} `body:"json"`
 }
 
@@ -102,7 +104,7 @@ func (in *dueRequest) proto() *hawserv1.ClaimDueRequest {
 	req := &hawserv1.ClaimDueRequest{
 		Namespace: in.client.Namespace(), Prefix: d.Prefix, Serve: d.Serve, WakeLabel: d.WakeLabel, Instance: cmp.Or(d.Instance, instance),
 		Ttl:  durationpb.New(cmp.Or(time.Duration(d.TTL)*time.Millisecond, hawser.DefaultTTL)),
-		Wait: durationpb.New(time.Duration(d.Wait) * time.Millisecond), Agent: d.Agent,
+		Wait: durationpb.New(time.Duration(d.Wait) * time.Millisecond), Agent: d.Agent, MaxState: d.MaxState, MaxMessages: d.MaxMessages,
 	}
 	for _, t := range d.Queues {
 		req.Topics = append(req.Topics, &hawserv1.Topic{Name: t.Topic, Max: t.Max, Priority: t.Priority, Running: t.Running, LimitDefinition: t.LimitDefinition})
@@ -152,7 +154,29 @@ type postponeRequest struct {
 		Fence       jsonview.Fence `json:"fence" required:"true" doc:"the fence of the caller's claim"`
 		Delay       uint64         `json:"delay_ms" doc:"the agent is due after this time and not earlier, unless it is saved first; up to 366 days"`
 		VoteFailure string         `json:"vote_failure,omitempty" doc:"why the agent cannot vote, in up to 256 bytes. The transactions that wait for its vote name this reason if they time out"`
+		Inbox       *inboxNeed     `json:"inbox,omitempty" doc:"instead of a delay: the field inbox of the error for which the step was given up. The agent gets no step until that inbox has room or is deleted, and no failure is counted"`
 	} `body:"json"`
+}
+
+// inboxNeed describes the messages that one save sends to one inbox.
+type inboxNeed struct {
+	Agent    string `json:"agent" required:"true" exact:"true" doc:"the recipient"`
+	Messages uint32 `json:"messages" required:"true"`
+	Bytes    uint32 `json:"bytes" doc:"the total size of the payloads and labels"`
+}
+
+func viewInboxNeed(m *hawserv1.InboxNeed) *inboxNeed {
+	if m == nil {
+		return nil
+	}
+	return &inboxNeed{Agent: m.GetAgent(), Messages: m.GetMessages(), Bytes: m.GetBytes()}
+}
+
+func (n *inboxNeed) proto() *hawserv1.InboxNeed {
+	if n == nil {
+		return nil
+	}
+	return &hawserv1.InboxNeed{Agent: n.Agent, Messages: n.Messages, Bytes: n.Bytes}
 }
 
 func (s *Server) postpone(ctx context.Context, in *postponeRequest) (*nothing, error) {
@@ -160,6 +184,7 @@ func (s *Server) postpone(ctx context.Context, in *postponeRequest) (*nothing, e
 	delay := &durationpb.Duration{Seconds: int64(p.Delay / 1000), Nanos: int32(p.Delay%1000) * int32(time.Millisecond)}
 	_, err := callNode(ctx, s.queues.Postpone, &hawserv1.PostponeRequest{
 		Agent: &hawserv1.Agent{Namespace: in.client.Namespace(), Name: p.Agent}, Fence: uint64(p.Fence), Delay: delay, VoteFailure: p.VoteFailure,
+		Inbox: p.Inbox.proto(),
 	})
 	return nil, err
 }

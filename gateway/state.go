@@ -101,6 +101,8 @@ type restoreRequest struct {
 	NoneMatch *tags   `header:"If-None-Match" doc:"respond with 304 if the version is one of these"`
 	IfRange   *string `header:"If-Range" doc:"an ETag; Range is ignored unless the version matches"`
 	Range     span    `header:"Range" doc:"bytes=0-65535: only these bytes of the state, with status 206; other forms are ignored"`
+	Base      uint64  `query:"base" doc:"with base_sha256: a version that the caller has. The body may then be a delta against it, with the Content-Type application/vnd.hawser.delta (internal/codec/delta/FORMAT.md, format 0x10). Verify the SHA-256 of the result"`
+	BaseHash  hexHash `query:"base_sha256" doc:"the SHA-256 of the version in base, in hex"`
 }
 
 // hasFilter reports whether the request selects its version by labels.
@@ -119,6 +121,7 @@ type stateAnswer struct {
 	Instance string    `header:"Hawser-Instance"`
 	Created  string    `header:"Hawser-Created"`
 	Revision uint64    `header:"Hawser-Revision" doc:"the revision that the response reflects, for Hawser-Consistency in later reads; sent only with a state"`
+	DeltaOf  string    `header:"Hawser-Content-Type" doc:"media type of the state if the body is a delta"`
 
 	found     hawser.Version
 	state     []byte
@@ -153,7 +156,12 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
-	w.Header().Set("Content-Type", cmp.Or(a.found.ContentType, "application/octet-stream"))
+	if a.delta != nil {
+		w.Header().Set("Content-Type", deltaType)
+		send(w, r, http.StatusOK, a.delta)
+		return
+	}
+	w.Header().Set("Content-Type", mediaType(a.found))
 	if r.Method == http.MethodHead {
 		w.Header().Set("Content-Length", fmt.Sprint(a.found.Size))
 		return
@@ -169,6 +177,8 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 	}
 	send(w, r, status, part)
 }
+
+func mediaType(v hawser.Version) string { return cmp.Or(v.ContentType, "application/octet-stream") }
 
 // find returns the version that a request selects, without its state.
 func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) (hawser.Version, error) {
@@ -220,6 +230,9 @@ func (s *Server) headState(ctx context.Context, in *restoreRequest) (*stateAnswe
 }
 
 func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
+	if in.Base != 0 || in.BaseHash != (hexHash{}) {
+		return s.restoreDelta(ctx, in)
+	}
 	if in.Range != (span{}) {
 		if out, err := s.restoreRange(ctx, in); out != nil || err != nil {
 			return out, err

@@ -79,6 +79,19 @@ func (s seen) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 func (s seen) String() string { return fmt.Sprintf("%d.%d", s.generation, s.number) }
 
+// hexHash is a SHA-256 hash in hex.
+type hexHash hawser.Hash
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (h *hexHash) UnmarshalText(text []byte) error {
+	sum, err := hex.DecodeString(string(text))
+	if err != nil || len(sum) != len(h) {
+		return fmt.Errorf("%.80q is not 64 hex digits", text)
+	}
+	*h = hexHash(sum)
+	return nil
+}
+
 // digest is the SHA-256 hash in a Repr-Digest header (RFC 9530). It is zero if the header has none.
 type digest hawser.Hash
 

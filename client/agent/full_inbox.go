@@ -157,7 +157,8 @@ func (t *ownership[S]) meetFullInbox(ctx context.Context, w *inboxWait, a *attem
 	if w.retakeSlot != nil {
 		served.hasLeftSlot.Store(true)
 	}
-	_, holdsLimit := errors.AsType[*wire.HeldLimitError](refusal)
+	full, ok := errors.AsType[*wire.FullInboxError](refusal)
+	holdsLimit := ok && full.HoldsLimit
 	blocksRecipient := isOverdue && (w.retakeSlot == nil || holdsLimit)
 	if mustWait || (!blocksRecipient && !t.isGraceOver()) {
 		return nil

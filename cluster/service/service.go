@@ -146,6 +146,7 @@ type Service struct {
 	backend atomic.Pointer[Backend]
 	forests health.Forests
 	evictor sessionEvictor
+	answers answerMarks
 	sizes   sizeCache
 	stopped atomic.Bool
 	waiting func() (hawser.Reason, string)

@@ -22,12 +22,24 @@ type Page struct {
 	Count, Bytes uint64
 	// RolledBack is the revision of the agent's last rollback to a cut, or 0.
 	RolledBack uint64
+	// Searched is the number up to which the page covers the inbox. The next page begins after it.
+	Searched uint64
 }
 
 // List returns the messages of an agent whose numbers are greater than after. It returns at most
 // limit messages and size bytes, but at least one message if there is any. An agent that does not
 // exist has no messages. A withdrawn question has [hawser.LabelWithdrawn].
 func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, error) {
+	return c.list(id, after, limit, size, false)
+}
+
+// ListAnswers is like [Inboxes.List], but returns only the answers to the agent's questions. It reads all
+// messages between them.
+func (c Inboxes) ListAnswers(id hawser.AgentID, after uint64, limit, size int) (Page, error) {
+	return c.list(id, after, limit, size, true)
+}
+
+func (c Inboxes) list(id hawser.AgentID, after uint64, limit, size int, onlyAnswers bool) (Page, error) {
 	if !table.ValidAgent(id) {
 		return Page{}, table.Invalid("inbox", "invalid agent name")
 	}
@@ -38,19 +50,25 @@ func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, e
 	if err != nil {
 		return Page{}, err
 	}
-	in := Page{Count: box.count, Bytes: box.bytes, RolledBack: box.reset}
+	in := Page{Count: box.count, Bytes: box.bytes, RolledBack: box.reset, Searched: max(after, box.last)}
 	if box.count == 0 || after >= box.last {
 		return in, nil
 	}
 	askers := c.askers(id.Namespace)
 	err = c.Scan(messageKey(id, max(box.first, after+1)), messageKey(id, box.last+1), func(key, value []byte) (bool, error) {
+		if onlyAnswers && !bytes.Contains(value, []byte(labelAnswers)) { // far cheaper than decoding the message
+			return true, nil
+		}
 		number, ok := messageNumber(key)
 		m, err := table.Parse[messageRecord](bytes.Clone(value))
 		if err != nil || !ok {
 			return false, table.DamagedKey("message", id, number)
 		}
+		if onlyAnswers && m.labels[labelAnswers] == "" {
+			return true, nil
+		}
 		if size -= int(m.size()); len(in.Messages) > 0 && (len(in.Messages) >= limit || size < 0) {
-			in.More = true
+			in.More, in.Searched = true, number-1
 			return false, nil
 		}
 		message, err := askers.show(m, id, number)
@@ -58,6 +76,12 @@ func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, e
 		return true, err
 	})
 	return in, err
+}
+
+// RolledBack returns [Page].RolledBack of an agent's inbox.
+func (c Inboxes) RolledBack(id hawser.AgentID) (uint64, error) {
+	box, _, err := c.storedInbox(id)
+	return box.reset, err
 }
 
 // OpenQuestions is the result of [Inboxes.OpenQuestions].

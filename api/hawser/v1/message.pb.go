@@ -613,8 +613,12 @@ type InboxRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	// Stream only the messages whose numbers are greater than this value.
-	After         uint64       `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	After uint64       `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	Read  *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	// The max number of messages in one response, at most 100. 0 means 100.
+	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Stream only answers to questions: the messages with the label hawser.answers.
+	Answers       bool `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,6 +672,20 @@ func (x *InboxRequest) GetRead() *ReadOptions {
 		return x.Read
 	}
 	return nil
+}
+
+func (x *InboxRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *InboxRequest) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
 }
 
 type InboxResponse struct {
@@ -735,11 +753,15 @@ func (x *InboxResponse) GetRolledBack() uint64 {
 }
 
 type ListMessagesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	PageToken     string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	Read          *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Agent     *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Limit     uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	// List only answers to questions: the messages with the label hawser.answers.
+	Answers bool `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
+	// List only the messages whose numbers are greater than this value.
+	After         uint64 `protobuf:"varint,6,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -800,6 +822,20 @@ func (x *ListMessagesRequest) GetRead() *ReadOptions {
 		return x.Read
 	}
 	return nil
+}
+
+func (x *ListMessagesRequest) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
+}
+
+func (x *ListMessagesRequest) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
 }
 
 type ListMessagesResponse struct {
@@ -1269,22 +1305,26 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x123\n" +
 	"\asent_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06sentAt\x12\x1a\n" +
 	"\brepeated\x18\x04 \x01(\bR\brepeated\x123\n" +
-	"\atimeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"x\n" +
+	"\atimeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\xa8\x01\n" +
 	"\fInboxRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12*\n" +
-	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\x8b\x01\n" +
+	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x18\n" +
+	"\aanswers\x18\x05 \x01(\bR\aanswers\"\x8b\x01\n" +
 	"\rInboxResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12.\n" +
 	"\bmessages\x18\x02 \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12\x1f\n" +
 	"\vrolled_back\x18\x03 \x01(\x04R\n" +
-	"rolledBack\"\x9e\x01\n" +
+	"rolledBack\"\xce\x01\n" +
 	"\x13ListMessagesRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12*\n" +
-	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\xc5\x01\n" +
+	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x18\n" +
+	"\aanswers\x18\x05 \x01(\bR\aanswers\x12\x14\n" +
+	"\x05after\x18\x06 \x01(\x04R\x05after\"\xc5\x01\n" +
 	"\x14ListMessagesResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12.\n" +
 	"\bmessages\x18\x02 \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12&\n" +

@@ -160,7 +160,12 @@ type ClaimDueRequest struct {
 	Instance string               `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
 	// If set, the call claims only this agent, even if it is not due, and waits only for the agent's
 	// limit. It claims nothing if the agent has an owner, is finished or has none of the topics.
-	Agent         string `protobuf:"bytes,10,opt,name=agent,proto3" json:"agent,omitempty"`
+	Agent string `protobuf:"bytes,10,opt,name=agent,proto3" json:"agent,omitempty"`
+	// The size in bytes above which a claim omits its agent's state. 0 means 256 KiB, which is also the
+	// max. A caller that keeps states sets a lower size, and restores only the deltas that it lacks.
+	MaxState uint32 `protobuf:"varint,11,opt,name=max_state,json=maxState,proto3" json:"max_state,omitempty"`
+	// The max number of messages in one claim, at most 100. 0 means 100.
+	MaxMessages   uint32 `protobuf:"varint,12,opt,name=max_messages,json=maxMessages,proto3" json:"max_messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +268,20 @@ func (x *ClaimDueRequest) GetAgent() string {
 		return x.Agent
 	}
 	return ""
+}
+
+func (x *ClaimDueRequest) GetMaxState() uint32 {
+	if x != nil {
+		return x.MaxState
+	}
+	return 0
+}
+
+func (x *ClaimDueRequest) GetMaxMessages() uint32 {
+	if x != nil {
+		return x.MaxMessages
+	}
+	return 0
 }
 
 // Topic selects one queue of a prefix. The leader prefers the highest priority, then the fewest
@@ -444,8 +463,8 @@ type DueClaim struct {
 	// the caller must then call Restore.
 	State []byte `protobuf:"bytes,8,opt,name=state,proto3,oneof" json:"state,omitempty"`
 	// chain describes how the newest version is stored. effects lists the open effects and those that
-	// finished after that version. Both are set only together with state. messages holds the oldest
-	// messages of the inbox, and more_messages is set if the inbox has more.
+	// finished after that version. If chain is absent, the caller must read both with Restore. messages
+	// holds the oldest messages of the inbox, and more_messages is set if the inbox has more.
 	Chain        *Chain     `protobuf:"bytes,9,opt,name=chain,proto3" json:"chain,omitempty"`
 	Effects      []*Effect  `protobuf:"bytes,10,rep,name=effects,proto3" json:"effects,omitempty"`
 	Messages     []*Message `protobuf:"bytes,11,rep,name=messages,proto3" json:"messages,omitempty"`
@@ -744,7 +763,11 @@ type PostponeRequest struct {
 	Delay *durationpb.Duration `protobuf:"bytes,3,opt,name=delay,proto3" json:"delay,omitempty"`
 	// Why the agent cannot vote, in up to 256 bytes. The transactions that wait for its vote name this
 	// reason if they time out.
-	VoteFailure   string `protobuf:"bytes,4,opt,name=vote_failure,json=voteFailure,proto3" json:"vote_failure,omitempty"`
+	VoteFailure string `protobuf:"bytes,4,opt,name=vote_failure,json=voteFailure,proto3" json:"vote_failure,omitempty"`
+	// Instead of a delay: ErrorDetail.inbox of the refusal for which the agent's step was given up. The
+	// agent gets no step until that inbox has room or is deleted, and no failure is counted. Below feature
+	// level 11, or if the recipient waits for the agent in turn, the node chooses a delay of up to a minute.
+	Inbox         *InboxNeed `protobuf:"bytes,5,opt,name=inbox,proto3" json:"inbox,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -805,6 +828,13 @@ func (x *PostponeRequest) GetVoteFailure() string {
 		return x.VoteFailure
 	}
 	return ""
+}
+
+func (x *PostponeRequest) GetInbox() *InboxNeed {
+	if x != nil {
+		return x.Inbox
+	}
+	return nil
 }
 
 type PostponeResponse struct {
@@ -1181,7 +1211,7 @@ var File_hawser_v1_queue_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/queue.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xcc\x02\n" +
+	"\x15hawser/v1/queue.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\x8c\x03\n" +
 	"\x0fClaimDueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -1194,7 +1224,9 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\x04wait\x18\b \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x1a\n" +
 	"\binstance\x18\t \x01(\tR\binstance\x12\x14\n" +
 	"\x05agent\x18\n" +
-	" \x01(\tR\x05agent\"\x8e\x01\n" +
+	" \x01(\tR\x05agent\x12\x1b\n" +
+	"\tmax_state\x18\v \x01(\rR\bmaxState\x12!\n" +
+	"\fmax_messages\x18\f \x01(\rR\vmaxMessages\"\x8e\x01\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03max\x18\x02 \x01(\rR\x03max\x12\x1a\n" +
@@ -1236,12 +1268,13 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\rAdmitResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x1a\n" +
 	"\badmitted\x18\x02 \x01(\bR\badmitted\x12-\n" +
-	"\x04wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xa3\x01\n" +
+	"\x04wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xcf\x01\n" +
 	"\x0fPostponeRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12/\n" +
 	"\x05delay\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12!\n" +
-	"\fvote_failure\x18\x04 \x01(\tR\vvoteFailure\"=\n" +
+	"\fvote_failure\x18\x04 \x01(\tR\vvoteFailure\x12*\n" +
+	"\x05inbox\x18\x05 \x01(\v2\x14.hawser.v1.InboxNeedR\x05inbox\"=\n" +
 	"\x10PostponeResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"I\n" +
 	"\x11ListQueuesRequest\x12\x1c\n" +
@@ -1324,6 +1357,7 @@ var file_hawser_v1_queue_proto_goTypes = []any{
 	(*Effect)(nil),                // 20: hawser.v1.Effect
 	(*Message)(nil),               // 21: hawser.v1.Message
 	(*Agent)(nil),                 // 22: hawser.v1.Agent
+	(*InboxNeed)(nil),             // 23: hawser.v1.InboxNeed
 }
 var file_hawser_v1_queue_proto_depIdxs = []int32{
 	3,  // 0: hawser.v1.ClaimDueRequest.topics:type_name -> hawser.v1.Topic
@@ -1343,26 +1377,27 @@ var file_hawser_v1_queue_proto_depIdxs = []int32{
 	15, // 14: hawser.v1.AdmitResponse.wait:type_name -> google.protobuf.Duration
 	22, // 15: hawser.v1.PostponeRequest.agent:type_name -> hawser.v1.Agent
 	15, // 16: hawser.v1.PostponeRequest.delay:type_name -> google.protobuf.Duration
-	16, // 17: hawser.v1.PostponeResponse.header:type_name -> hawser.v1.Header
-	16, // 18: hawser.v1.ListQueuesResponse.header:type_name -> hawser.v1.Header
-	12, // 19: hawser.v1.ListQueuesResponse.queues:type_name -> hawser.v1.Queue
-	15, // 20: hawser.v1.Queue.oldest_wait:type_name -> google.protobuf.Duration
-	16, // 21: hawser.v1.UnserveResponse.header:type_name -> hawser.v1.Header
-	2,  // 22: hawser.v1.Queues.ClaimDue:input_type -> hawser.v1.ClaimDueRequest
-	8,  // 23: hawser.v1.Queues.Postpone:input_type -> hawser.v1.PostponeRequest
-	6,  // 24: hawser.v1.Queues.Admit:input_type -> hawser.v1.AdmitRequest
-	10, // 25: hawser.v1.Queues.ListQueues:input_type -> hawser.v1.ListQueuesRequest
-	13, // 26: hawser.v1.Queues.Unserve:input_type -> hawser.v1.UnserveRequest
-	4,  // 27: hawser.v1.Queues.ClaimDue:output_type -> hawser.v1.ClaimDueResponse
-	9,  // 28: hawser.v1.Queues.Postpone:output_type -> hawser.v1.PostponeResponse
-	7,  // 29: hawser.v1.Queues.Admit:output_type -> hawser.v1.AdmitResponse
-	11, // 30: hawser.v1.Queues.ListQueues:output_type -> hawser.v1.ListQueuesResponse
-	14, // 31: hawser.v1.Queues.Unserve:output_type -> hawser.v1.UnserveResponse
-	27, // [27:32] is the sub-list for method output_type
-	22, // [22:27] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	23, // 17: hawser.v1.PostponeRequest.inbox:type_name -> hawser.v1.InboxNeed
+	16, // 18: hawser.v1.PostponeResponse.header:type_name -> hawser.v1.Header
+	16, // 19: hawser.v1.ListQueuesResponse.header:type_name -> hawser.v1.Header
+	12, // 20: hawser.v1.ListQueuesResponse.queues:type_name -> hawser.v1.Queue
+	15, // 21: hawser.v1.Queue.oldest_wait:type_name -> google.protobuf.Duration
+	16, // 22: hawser.v1.UnserveResponse.header:type_name -> hawser.v1.Header
+	2,  // 23: hawser.v1.Queues.ClaimDue:input_type -> hawser.v1.ClaimDueRequest
+	8,  // 24: hawser.v1.Queues.Postpone:input_type -> hawser.v1.PostponeRequest
+	6,  // 25: hawser.v1.Queues.Admit:input_type -> hawser.v1.AdmitRequest
+	10, // 26: hawser.v1.Queues.ListQueues:input_type -> hawser.v1.ListQueuesRequest
+	13, // 27: hawser.v1.Queues.Unserve:input_type -> hawser.v1.UnserveRequest
+	4,  // 28: hawser.v1.Queues.ClaimDue:output_type -> hawser.v1.ClaimDueResponse
+	9,  // 29: hawser.v1.Queues.Postpone:output_type -> hawser.v1.PostponeResponse
+	7,  // 30: hawser.v1.Queues.Admit:output_type -> hawser.v1.AdmitResponse
+	11, // 31: hawser.v1.Queues.ListQueues:output_type -> hawser.v1.ListQueuesResponse
+	14, // 32: hawser.v1.Queues.Unserve:output_type -> hawser.v1.UnserveResponse
+	28, // [28:33] is the sub-list for method output_type
+	23, // [23:28] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_queue_proto_init() }

@@ -1363,7 +1363,9 @@ type ErrorDetail struct {
 	ReasonCode *string `protobuf:"bytes,21,opt,name=reason_code,json=reasonCode,proto3,oneof" json:"reason_code,omitempty"`
 	// Set with the reason "inbox_full" if the recipient is due, and waits for a concurrency limit under
 	// which the saving agent's claim counts. Nodes before 0.9.0 never set it.
-	HoldsLimit    bool `protobuf:"varint,22,opt,name=holds_limit,json=holdsLimit,proto3" json:"holds_limit,omitempty"`
+	HoldsLimit bool `protobuf:"varint,22,opt,name=holds_limit,json=holdsLimit,proto3" json:"holds_limit,omitempty"`
+	// Set if another agent's full inbox has refused a save; see PostponeRequest.inbox.
+	Inbox         *InboxNeed `protobuf:"bytes,23,opt,name=inbox,proto3" json:"inbox,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1517,6 +1519,76 @@ func (x *ErrorDetail) GetHoldsLimit() bool {
 	return false
 }
 
+func (x *ErrorDetail) GetInbox() *InboxNeed {
+	if x != nil {
+		return x.Inbox
+	}
+	return nil
+}
+
+// InboxNeed describes the messages that one save sends to one inbox.
+type InboxNeed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the recipient, in the namespace of the saving agent.
+	Agent    string `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Messages uint32 `protobuf:"varint,2,opt,name=messages,proto3" json:"messages,omitempty"`
+	// The total size of the payloads and labels.
+	Bytes         uint32 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InboxNeed) Reset() {
+	*x = InboxNeed{}
+	mi := &file_hawser_v1_types_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InboxNeed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InboxNeed) ProtoMessage() {}
+
+func (x *InboxNeed) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_types_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InboxNeed.ProtoReflect.Descriptor instead.
+func (*InboxNeed) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_types_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *InboxNeed) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *InboxNeed) GetMessages() uint32 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *InboxNeed) GetBytes() uint32 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // Effect is an entry of an agent's journal.
 type Effect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1565,7 +1637,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_hawser_v1_types_proto_msgTypes[12]
+	mi := &file_hawser_v1_types_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1649,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_types_proto_msgTypes[12]
+	mi := &file_hawser_v1_types_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1662,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_types_proto_rawDescGZIP(), []int{12}
+	return file_hawser_v1_types_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Effect) GetAgent() *Agent {
@@ -1763,7 +1835,7 @@ type EffectEnd struct {
 
 func (x *EffectEnd) Reset() {
 	*x = EffectEnd{}
-	mi := &file_hawser_v1_types_proto_msgTypes[13]
+	mi := &file_hawser_v1_types_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +1847,7 @@ func (x *EffectEnd) String() string {
 func (*EffectEnd) ProtoMessage() {}
 
 func (x *EffectEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_types_proto_msgTypes[13]
+	mi := &file_hawser_v1_types_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +1860,7 @@ func (x *EffectEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectEnd.ProtoReflect.Descriptor instead.
 func (*EffectEnd) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_types_proto_rawDescGZIP(), []int{13}
+	return file_hawser_v1_types_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EffectEnd) GetId() string {
@@ -1935,7 +2007,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12*\n" +
-	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\xc1\x04\n" +
+	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\xed\x04\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\tR\x02op\x12\x10\n" +
@@ -1959,9 +2031,14 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\vreason_code\x18\x15 \x01(\tH\x01R\n" +
 	"reasonCode\x88\x01\x01\x12\x1f\n" +
 	"\vholds_limit\x18\x16 \x01(\bR\n" +
-	"holdsLimitB\x11\n" +
+	"holdsLimit\x12*\n" +
+	"\x05inbox\x18\x17 \x01(\v2\x14.hawser.v1.InboxNeedR\x05inboxB\x11\n" +
 	"\x0f_expect_versionB\x0e\n" +
-	"\f_reason_codeJ\x04\b\x10\x10\x15\"\xcb\x05\n" +
+	"\f_reason_codeJ\x04\b\x10\x10\x15\"S\n" +
+	"\tInboxNeed\x12\x14\n" +
+	"\x05agent\x18\x01 \x01(\tR\x05agent\x12\x1a\n" +
+	"\bmessages\x18\x02 \x01(\rR\bmessages\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\rR\x05bytes\"\xcb\x05\n" +
 	"\x06Effect\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12,\n" +
@@ -2028,7 +2105,7 @@ func file_hawser_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_hawser_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_hawser_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_hawser_v1_types_proto_goTypes = []any{
 	(Encoding)(0),                 // 0: hawser.v1.Encoding
 	(VersionState)(0),             // 1: hawser.v1.VersionState
@@ -2046,45 +2123,47 @@ var file_hawser_v1_types_proto_goTypes = []any{
 	(*AgentInfo)(nil),             // 13: hawser.v1.AgentInfo
 	(*LastError)(nil),             // 14: hawser.v1.LastError
 	(*ErrorDetail)(nil),           // 15: hawser.v1.ErrorDetail
-	(*Effect)(nil),                // 16: hawser.v1.Effect
-	(*EffectEnd)(nil),             // 17: hawser.v1.EffectEnd
-	nil,                           // 18: hawser.v1.Message.LabelsEntry
-	nil,                           // 19: hawser.v1.Version.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(*InboxNeed)(nil),             // 16: hawser.v1.InboxNeed
+	(*Effect)(nil),                // 17: hawser.v1.Effect
+	(*EffectEnd)(nil),             // 18: hawser.v1.EffectEnd
+	nil,                           // 19: hawser.v1.Message.LabelsEntry
+	nil,                           // 20: hawser.v1.Version.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
 }
 var file_hawser_v1_types_proto_depIdxs = []int32{
-	20, // 0: hawser.v1.Header.machine_time:type_name -> google.protobuf.Timestamp
+	21, // 0: hawser.v1.Header.machine_time:type_name -> google.protobuf.Timestamp
 	0,  // 1: hawser.v1.Payload.encoding:type_name -> hawser.v1.Encoding
 	8,  // 2: hawser.v1.Payload.base:type_name -> hawser.v1.Base
 	5,  // 3: hawser.v1.VersionRef.agent:type_name -> hawser.v1.Agent
 	5,  // 4: hawser.v1.Message.agent:type_name -> hawser.v1.Agent
 	10, // 5: hawser.v1.Message.from:type_name -> hawser.v1.VersionRef
-	18, // 6: hawser.v1.Message.labels:type_name -> hawser.v1.Message.LabelsEntry
-	20, // 7: hawser.v1.Message.sent_at:type_name -> google.protobuf.Timestamp
+	19, // 6: hawser.v1.Message.labels:type_name -> hawser.v1.Message.LabelsEntry
+	21, // 7: hawser.v1.Message.sent_at:type_name -> google.protobuf.Timestamp
 	5,  // 8: hawser.v1.Version.agent:type_name -> hawser.v1.Agent
-	19, // 9: hawser.v1.Version.labels:type_name -> hawser.v1.Version.LabelsEntry
-	20, // 10: hawser.v1.Version.created_at:type_name -> google.protobuf.Timestamp
+	20, // 9: hawser.v1.Version.labels:type_name -> hawser.v1.Version.LabelsEntry
+	21, // 10: hawser.v1.Version.created_at:type_name -> google.protobuf.Timestamp
 	1,  // 11: hawser.v1.Version.state:type_name -> hawser.v1.VersionState
 	10, // 12: hawser.v1.Version.derived_from:type_name -> hawser.v1.VersionRef
 	10, // 13: hawser.v1.Version.origin:type_name -> hawser.v1.VersionRef
 	5,  // 14: hawser.v1.AgentInfo.agent:type_name -> hawser.v1.Agent
 	12, // 15: hawser.v1.AgentInfo.version:type_name -> hawser.v1.Version
-	20, // 16: hawser.v1.AgentInfo.created_at:type_name -> google.protobuf.Timestamp
+	21, // 16: hawser.v1.AgentInfo.created_at:type_name -> google.protobuf.Timestamp
 	14, // 17: hawser.v1.AgentInfo.last_error:type_name -> hawser.v1.LastError
-	20, // 18: hawser.v1.LastError.since:type_name -> google.protobuf.Timestamp
-	20, // 19: hawser.v1.LastError.at:type_name -> google.protobuf.Timestamp
+	21, // 18: hawser.v1.LastError.since:type_name -> google.protobuf.Timestamp
+	21, // 19: hawser.v1.LastError.at:type_name -> google.protobuf.Timestamp
 	12, // 20: hawser.v1.ErrorDetail.head:type_name -> hawser.v1.Version
-	20, // 21: hawser.v1.ErrorDetail.txn_deadline:type_name -> google.protobuf.Timestamp
-	5,  // 22: hawser.v1.Effect.agent:type_name -> hawser.v1.Agent
-	2,  // 23: hawser.v1.Effect.state:type_name -> hawser.v1.EffectState
-	3,  // 24: hawser.v1.Effect.policy:type_name -> hawser.v1.EffectPolicy
-	20, // 25: hawser.v1.Effect.begun_at:type_name -> google.protobuf.Timestamp
-	20, // 26: hawser.v1.Effect.finished_at:type_name -> google.protobuf.Timestamp
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	21, // 21: hawser.v1.ErrorDetail.txn_deadline:type_name -> google.protobuf.Timestamp
+	16, // 22: hawser.v1.ErrorDetail.inbox:type_name -> hawser.v1.InboxNeed
+	5,  // 23: hawser.v1.Effect.agent:type_name -> hawser.v1.Agent
+	2,  // 24: hawser.v1.Effect.state:type_name -> hawser.v1.EffectState
+	3,  // 25: hawser.v1.Effect.policy:type_name -> hawser.v1.EffectPolicy
+	21, // 26: hawser.v1.Effect.begun_at:type_name -> google.protobuf.Timestamp
+	21, // 27: hawser.v1.Effect.finished_at:type_name -> google.protobuf.Timestamp
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_types_proto_init() }
@@ -2099,7 +2178,7 @@ func file_hawser_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_types_proto_rawDesc), len(file_hawser_v1_types_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

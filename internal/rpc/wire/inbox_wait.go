@@ -7,6 +7,7 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
 type noInboxWaitKey struct{}
@@ -20,12 +21,18 @@ func WithoutInboxWait(ctx context.Context) context.Context {
 // WaitsForInbox reports whether a call is retried while a recipient's inbox is full.
 func WaitsForInbox(ctx context.Context) bool { return ctx.Value(noInboxWaitKey{}) == nil }
 
-// HeldLimitError is the refusal of a save by a full inbox, if the recipient waits for a concurrency limit
-// under which the saving agent's claim counts. The inbox stays full until one such claim ends.
-type HeldLimitError struct{ Err *hawser.Error }
+// FullInboxError is the refusal of a save by another agent's full inbox.
+type FullInboxError struct {
+	Err *hawser.Error
+	// Need is the value for PostponeRequest.Inbox. Nodes before 0.10.0 leave it nil.
+	Need *hawserv1.InboxNeed
+	// HoldsLimit is set if the recipient waits for a concurrency limit under which the saving agent's claim
+	// counts. The inbox stays full until one such claim ends.
+	HoldsLimit bool
+}
 
 // Error implements error.
-func (e *HeldLimitError) Error() string { return e.Err.Error() }
+func (e *FullInboxError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the refusal.
-func (e *HeldLimitError) Unwrap() error { return e.Err }
+func (e *FullInboxError) Unwrap() error { return e.Err }
