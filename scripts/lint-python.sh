@@ -20,12 +20,13 @@ ruff check --no-cache --config pyproject.toml --extend-ignore S,T20 ../../deploy
 ruff check --no-cache --config pyproject.toml --extend-ignore S,T20,D103 ../../deploy/kubernetes
 ruff check --no-cache --config pyproject.toml --extend-ignore S,T20,D ../../examples/{short,clusters}
 ruff check --no-cache --config pyproject.toml --extend-ignore S,T20,D100,D103,ANN ../../tools/site
-ruff format --no-cache --config pyproject.toml --check ../../deploy/{packaging,kubernetes} ../../examples/{short,clusters} ../../tools/site
+ruff check --no-cache --config pyproject.toml --extend-ignore S,T20 ../../tools/bench/calls
+ruff format --no-cache --config pyproject.toml --check ../../deploy/{packaging,kubernetes} ../../examples/{short,clusters} ../../tools/{bench/calls,site}
 
 export MYPY_CACHE_DIR=$tools/mypy
 mypy
 mypy src examples/refunds examples/langgraph_server
-mypy src bench ../../examples/clusters/*.py ../../examples/clusters/tests/*.py
+mypy src bench ../../tools/bench/calls/python ../../examples/clusters/*.py ../../examples/clusters/tests/*.py
 MYPYPATH=server:../../deploy/packaging mypy ../../deploy/packaging/*.py ../../deploy/packaging/*/*.py
 MYPYPATH=src mypy ../../deploy/kubernetes/{build,conftest,harness,langgraph_images,oci,saver,servers}.py
 mypy ../../tools/site/{build,http_reference,links,pages}.py

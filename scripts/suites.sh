@@ -127,6 +127,12 @@ job_examples() { # the example with PostgreSQL, and the benchmark (needs Postgre
 job_bench() { # a brief run of the benchmark with every system, and its linters
 	make -s "$LINT"
 	lint_module tools/bench
+	(
+		cd tools/bench/calls/typescript
+		bash ../../../../scripts/install-npm-packages.sh
+		npm run prepack --prefix ../../../../sdk/typescript
+		PATH=$PWD/../../../../node_modules/.bin:$PATH npm run check
+	)
 	"$GO" -C tools/bench test -count=1 -v -timeout "$TEST_TIMEOUT" -run '^TestBench$' . -args \
 		-systems hawser,etcd,nats,nats-history,postgres,postgres-3,floor
 }

@@ -70,6 +70,9 @@ bench-delays: build ## compare a lone save with etcd's and PostgreSQL's, with 2 
 bench-python: build ## compare the Python and TypeScript packages with PostgreSQL, DBOS and Aegra, ROUNDS (3) times; ONLY=states selects
 	bash scripts/bench-python.sh '$(PYTHON_DIR)' $(ONLY)
 
+bench-calls: ## measure each kind of call through each interface, beside PostgreSQL; ONLY, INTERFACES and SIZES select, and NODES and CLIENTS name a release (as root)
+	bash tools/bench/calls/run.sh '$(PYTHON_DIR)' $(if $(ONLY),'$(ONLY)')
+
 chat-clusters: build ## compare the chat turns of two clusters and of one, whose nodes have equal CPU quotas (as root; needs haproxy)
 	source scripts/lib/python.sh && \
 	tools=$$(environment '$(PYTHON_DIR)' "$$project_python" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt) && \

@@ -219,7 +219,7 @@ class System:
         return client
 
     def start_hawser(self, nodes: int = 1, binary: str = "") -> None:
-        """Start a cluster with default settings, and set ``HAWSER_URL`` for the clients.
+        """Start a cluster with default settings, and set the clients' variables.
 
         ``binary`` replaces ``HAWSER_BINARY``. If the environment variable ``PPROF`` contains a
         port, the first node serves Go's profiles there.
@@ -249,13 +249,18 @@ class System:
             self.start(program, "server", *flags, server=True)
         urls = [f"http://{member['http']}" for member in members]
         self.env["HAWSER_URL"] = ",".join(urls)
+        self.env["HAWSER_ENDPOINTS"] = ",".join(member["client"] for member in members)
         self._wait_for_server(lambda: all(_responds(f"{url}/readyz") for url in urls), "Hawser")
+
+    def metric(self, name: str) -> float:
+        """Return the sum of a metric's series on the only node."""
+        with _open(self.env["HAWSER_URL"] + "/metrics") as page:
+            metrics = page.read().decode()
+        return sum(map(float, re.findall(rf"^{name}\b.* (\S+)$", metrics, re.MULTILINE)))
 
     def log_entries(self) -> float:
         """Return the index of the last log entry that the only node has applied."""
-        with _open(self.env["HAWSER_URL"] + "/metrics") as page:
-            metrics = page.read().decode()
-        return float(re.findall(r"^hawser_applied_index\S* (\S+)", metrics, re.MULTILINE)[0])
+        return self.metric("hawser_applied_index")
 
     def start_postgres(self) -> None:
         """Start PostgreSQL, and set ``POSTGRES_URL`` for the clients.
