@@ -20,17 +20,27 @@ var strict = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMem
 // Decode decodes data like [exact.Unmarshal] into a new S, and returns the fields that S lacks or spells
 // differently, or nil. If there are none, and no type in S decodes itself, Decode reads data only once.
 func Decode[S any](data []byte) (*S, *Fields, error) {
-	if t := reflect.TypeFor[S](); !decodesItself(t) && !exact.WouldRound(data, t) {
-		if state := new(S); jsonv2.Unmarshal(data, state, strict) == nil {
-			return state, nil, nil
-		}
-	}
 	state := new(S)
-	if err := exact.Unmarshal(data, state); err != nil {
+	fields, err := DecodeInto(reflect.ValueOf(state).Elem(), data)
+	if err != nil {
 		return nil, nil, err
 	}
-	fields, err := Find(data, state)
-	return state, fields, err
+	return state, fields, nil
+}
+
+// DecodeInto is like [Decode] for a variable that holds the zero value.
+func DecodeInto(variable reflect.Value, data []byte) (*Fields, error) {
+	state := variable.Addr().Interface()
+	if t := variable.Type(); !decodesItself(t) && !exact.WouldRound(data, t) {
+		if jsonv2.Unmarshal(data, state, strict) == nil {
+			return nil, nil //nolint:nilnil // there are no unknown fields
+		}
+		variable.SetZero()
+	}
+	if err := exact.Unmarshal(data, state); err != nil {
+		return nil, err
+	}
+	return Find(data, state)
 }
 
 // selfDecoding caches the results of decodesItself.
