@@ -70,6 +70,9 @@ type cache struct {
 	// Invariant: an entry is in pinned if its agent is in pins, and otherwise in unpinned.
 	pinned, unpinned stateList
 	pins             map[hawser.AgentID]*pin
+	// trees holds the elements of decoded, whose values are of type cachedTree.
+	trees   map[hawser.AgentID]*lru.Element
+	decoded stateList
 }
 
 // stateList lists cached states, the most recently used first.
@@ -90,7 +93,7 @@ type pin struct {
 func newCache(limit int64) *cache {
 	return &cache{
 		max: max(cmp.Or(limit, DefaultCachedBytes), 0), isExplicit: limit != 0,
-		entries: map[hawser.AgentID]*lru.Element{}, pins: map[hawser.AgentID]*pin{},
+		entries: map[hawser.AgentID]*lru.Element{}, pins: map[hawser.AgentID]*pin{}, trees: map[hawser.AgentID]*lru.Element{},
 	}
 }
 
@@ -271,16 +274,17 @@ func (c *cache) removeLocked(e *lru.Element) *cachedState {
 	return h
 }
 
-// sizeLocked returns the cost of the states that count toward the limit.
+// sizeLocked returns the cost of the states and trees that count toward the limit.
 func (c *cache) sizeLocked() int64 {
 	if c.isExplicit {
-		return c.unpinned.size + c.pinned.size
+		return c.unpinned.size + c.pinned.size + c.decoded.size
 	}
 	return c.unpinned.size
 }
 
 // trimLocked evicts states until the cache is within its limit.
 func (c *cache) trimLocked() {
+	c.trimTreesLocked()
 	for c.sizeLocked() > c.max {
 		h := c.removeLocked(cmp.Or(c.unpinned.Back(), c.pinned.Back()))
 		if p := c.pins[h.agent]; p != nil {

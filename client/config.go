@@ -90,6 +90,9 @@ type Config struct {
 	// By default, the cache holds [DefaultCachedBytes], and in addition the states of the agents that
 	// package agent runs or waits for. Any other value also limits those states. They are evicted last,
 	// and the client logs one warning if a running agent therefore saves its full state.
+	//
+	// agent.Serve also caches decoded states. By default, they may use another [DefaultCachedBytes]. Any
+	// other value includes them, and they displace other states from at most a quarter of it.
 	MaxCachedBytes int64
 	// DialOptions are appended to the client's own gRPC dial options.
 	DialOptions []grpc.DialOption

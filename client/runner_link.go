@@ -11,6 +11,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/cpugate"
 	"github.com/hawserdb/hawser/client/internal/link"
+	"github.com/hawserdb/hawser/client/internal/memo"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -40,6 +41,17 @@ func (runnerLink) Preload(ctx context.Context, a *Agent) {
 			return
 		}
 	}
+}
+
+// MayHoldTree reports whether the cache is likely to hold the decoded parts of a state with the given size.
+func (l runnerLink) MayHoldTree(size int) bool { return l.shared.cache.mayHoldTree(size) }
+
+// Tree returns the cached parts of the agent's state, or nil.
+func (l runnerLink) Tree(agent hawser.AgentID) *memo.Tree { return l.shared.cache.tree(agent) }
+
+// KeepTree replaces the cached parts of the agent's state. tree may be nil.
+func (l runnerLink) KeepTree(agent hawser.AgentID, tree *memo.Tree) {
+	l.shared.cache.putTree(agent, tree)
 }
 
 // CodecGate returns the gate for encoding and decoding states.

@@ -123,7 +123,8 @@ func acquire(ctx context.Context, semaphore chan struct{}) bool {
 func (v *claimlessVoter[S]) prepare(ctx context.Context, ask stepping.Ask) (stepping.Prepared, error) {
 	req, cfg := client.TxnRequest(ask.Request), v.Config
 	cfg.Name = req.Agent
-	t := &ownership[S]{runner: &runner[S]{cfg: &cfg, client: v.client, tracker: new(statusTracker)}, startVersion: req.Head}
+	r := &runner[S]{cfg: &cfg, client: v.client, tracker: new(statusTracker), parts: newKeptState(v.client, req.Agent)}
+	t := &ownership[S]{runner: r, startVersion: req.Head}
 	head, data, err := ask.Load()
 	began := time.Now()
 	var before decoded[S]
@@ -150,7 +151,7 @@ func (t *ownership[S]) decodeForVote(ctx context.Context, v hawser.Version, data
 	if err != nil {
 		return decoded[S]{}, err
 	}
-	return decodeState[S](t.cfg.Codec, data)
+	return decodeState[S](t.cfg.Codec, nil, data)
 }
 
 // failToLoad reports that an agent's state is unusable, and returns the error for the transaction's initiator.

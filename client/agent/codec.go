@@ -120,8 +120,8 @@ type decoded[S any] struct {
 }
 
 // decode migrates, decodes and checks the content of a version. Its error is a badStateError or a
-// *SchemaError.
-func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (d decoded[S], err error) {
+// *SchemaError. k may be nil.
+func decode[S any](cfg *Config[S], k *keptState, version uint64, schema string, data []byte) (d decoded[S], err error) {
 	steps, ok := migrationPath(cfg.Migrations, schema, cfg.Schema)
 	if !ok {
 		return d, &SchemaError{Agent: cfg.Name, Version: version, Schema: schema, Want: cfg.Schema}
@@ -135,7 +135,7 @@ func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (
 			return d, foreign(fmt.Sprintf("it is intact, but this build cannot migrate it from schema %q to %q", m.From, m.To), err)
 		}
 	}
-	if d, err = decodeState[S](cfg.Codec, data); err != nil {
+	if d, err = decodeState[S](cfg.Codec, k, data); err != nil {
 		return d, foreign("it is intact, but this build cannot decode it", err)
 	}
 	if cfg.Check != nil {
@@ -148,13 +148,4 @@ func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (
 		return d, foreign("it has fields that this build does not know, and the check rejected the state", err)
 	}
 	return d, badStateError{fmt.Errorf("check: %w", err)}
-}
-
-func decodeState[S any](codec Codec, data []byte) (d decoded[S], err error) {
-	if codec == JSON {
-		d.state, d.unknown, err = unknown.Decode[S](data)
-		return d, err
-	}
-	d.state = new(S)
-	return d, codec.Decode(data, d.state)
 }

@@ -179,7 +179,7 @@ func (t *ownership[S]) resetState(ctx context.Context) error {
 		return err
 	}
 	defer t.awaitCPU(len(data)).Leave()
-	saved, err := decode(t.cfg, head, t.cfg.Schema, bytes.Clone(data)) // a codec may keep the bytes
+	saved, err := decode(t.cfg, t.parts, head, t.cfg.Schema, bytes.Clone(data)) // a codec may keep the bytes
 	if err != nil {
 		return fmt.Errorf("agent %q: decode the saved state after a conflict: %w", t.cfg.Name, err)
 	}

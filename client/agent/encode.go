@@ -59,7 +59,7 @@ func (t *ownership[S]) encode(state *S, fields *unknown.Fields) ([]byte, error) 
 
 // encodeNow is like encode for a caller that has passed the gate.
 func (t *ownership[S]) encodeNow(state *S, fields *unknown.Fields) ([]byte, error) {
-	data, err := t.cfg.Codec.Encode(state)
+	data, err := encodeState(t.cfg.Codec, t.parts, state)
 	if err != nil {
 		return nil, fmt.Errorf("agent %q: encode the state: %w", t.cfg.Name, err)
 	}

@@ -37,7 +37,7 @@ func (c Config[S]) load(ctx context.Context, from *client.Client, name string, i
 	var found decoded[S]
 	read := func(cp client.Checkpoint) (err error) {
 		defer link.Of(from).CodecGate().Enter(ctx, len(cp.State)).Leave()
-		found, err = decode(&c, cp.Version.Number, cp.Version.Schema, cp.State)
+		found, err = decode(&c, nil, cp.Version.Number, cp.Version.Schema, cp.State)
 		return err
 	}
 	a := from.Agent(name)

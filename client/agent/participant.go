@@ -176,6 +176,10 @@ func (t *ownership[S]) checkVote(id hawser.TxnID, data []byte) error {
 
 // decodeCopy returns a state that shares no memory with data.
 func (t *ownership[S]) decodeCopy(data []byte) (*S, error) {
+	if t.cfg.Codec == JSON && t.parts.hasTree() {
+		d, err := decodeState[S](JSON, t.parts, bytes.Clone(data))
+		return d.state, err
+	}
 	state := new(S)
 	return state, t.cfg.Codec.Decode(bytes.Clone(data), state)
 }
@@ -217,7 +221,7 @@ func (t *ownership[S]) savedState(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer t.awaitCPU(len(cp.State)).Leave()
-	d, err := decode(t.cfg, head, cp.Version.Schema, cp.State)
+	d, err := decode(t.cfg, t.parts, head, cp.Version.Schema, cp.State)
 	if err != nil {
 		return nil, err
 	}
@@ -279,7 +283,7 @@ func (t *ownership[S]) changeCopy(ctx context.Context, before decoded[S], size i
 func (t *ownership[S]) copyForPrepare(data []byte, id hawser.TxnID, r relation) (decoded[S], *graft.Origins, error) {
 	defer t.awaitCPU(len(data)).Leave()
 	defer t.watchPrepare(id)()
-	before, err := decodeState[S](t.cfg.Codec, bytes.Clone(data)) // a codec may keep the bytes
+	before, err := decodeState[S](t.cfg.Codec, t.parts, bytes.Clone(data)) // a codec may keep the bytes
 	if err != nil || r == isUnrelated {
 		return before, nil, err
 	}

@@ -95,7 +95,7 @@ func (r *runner[S]) decode(ctx context.Context, cp client.Checkpoint) (decoded[S
 		return decoded[S]{}, context.Cause(ctx)
 	}
 	defer r.tracker.callbacks.Begin(fmt.Sprintf("the migration or check of version %d", cp.Version.Number))()
-	return decode(r.cfg, cp.Version.Number, cp.Version.Schema, cp.State)
+	return decode(r.cfg, r.parts, cp.Version.Number, cp.Version.Schema, cp.State)
 }
 
 // startsAnew reports whether an agent gets its state from Config.New although it has a version. An

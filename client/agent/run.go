@@ -277,6 +277,8 @@ type runner[S any] struct {
 	// served describes why [Serve] has claimed the agent: its unread messages and its wake time. It
 	// is nil under Run and RunPool.
 	served *activation
+	// parts is nil under Run and RunPool, whose agents keep their states between steps.
+	parts *keptState
 	// claiming, restoring and lookups are the runner's part of the [startLimits]. A pool sets only
 	// restoring, and Serve sets none.
 	claiming, restoring permit

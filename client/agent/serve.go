@@ -170,7 +170,9 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activati
 	// goroutine that detects the hang, or this goroutine when the run returns.
 	var once sync.Once
 	a.end = func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
-	a.end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step), claim: due.Claim, served: a, records: records}))
+	a.end(run(ctx, &runner[S]{
+		cfg: &cfg, client: c, step: servedStep(a, step), claim: due.Claim, served: a, parts: newKeptState(c, cfg.Name), records: records,
+	}))
 }
 
 // end releases an agent whose steps ended with err. It first postpones an agent that would otherwise be
