@@ -169,7 +169,7 @@ func (d *decoder) item(dst reflect.Value, c *cursor) (*Tree, error) {
 	if d.reuse(dst, old) {
 		return old, nil
 	}
-	if old != nil && !old.isDivided() {
+	if !c.hasPassedAll() && !old.isDivided() {
 		if text, _ := d.nextValue(); c.seek(text) {
 			old = c.expected()
 		}

@@ -5,6 +5,7 @@ package memo
 
 import (
 	"reflect"
+	"slices"
 	"sync/atomic"
 )
 
@@ -82,15 +83,18 @@ func (c *cursor) expected() *Tree {
 	return c.items[c.next]
 }
 
+// hasPassedAll reports whether the new list has begun with all old items, so that further items are new.
+func (c *cursor) hasPassedAll() bool { return c.positions == nil && c.next >= len(c.items) }
+
 // seek moves the cursor to the old item with the given text, and reports whether there is one. Items thus
 // stay aligned after an insertion or a removal.
 func (c *cursor) seek(text []byte) bool {
-	if c.expected() == nil { // the item was appended
+	if c.hasPassedAll() {
 		return false
 	}
 	if c.positions == nil {
 		c.positions = make(map[string]int, len(c.items))
-		for i, item := range c.items {
+		for i, item := range slices.Backward(c.items) {
 			if item != nil {
 				c.positions[item.text] = i
 			}
