@@ -42,11 +42,14 @@ const (
 	// WaitingCrash is an agent whose process died during a run, and that no process has resumed. See
 	// [LabelLease] and [LabelCrashed]. If Number is 0, the agent's step fails, and Text includes its [LastError].
 	WaitingCrash
+	// WaitingInbox is a served agent whose step was given up, because the inbox of the agent in ID is full. It
+	// continues when that inbox has room or is deleted.
+	WaitingInbox
 )
 
 var waitingNames = [...]string{
 	WaitingQuestion: "question", WaitingMessage: "message", WaitingEffect: "effect", WaitingTransaction: "transaction", WaitingQuarantine: "quarantine",
-	WaitingCrash: "crash",
+	WaitingCrash: "crash", WaitingInbox: "inbox",
 }
 
 // String returns the name of the kind, such as "question".
@@ -61,7 +64,7 @@ func (k WaitingKind) String() string {
 type Waiting struct {
 	Kind  WaitingKind
 	Agent AgentID
-	// ID is the id of the effect or transaction.
+	// ID is the id of the effect or transaction, or the name of the agent whose inbox is full.
 	ID string
 	// Number is the number of the message, or of the version that asks the question or crashed.
 	Number uint64

@@ -136,6 +136,8 @@ var (
 		&queue.Claim{Prefix: sampleSave.Agent, Topics: []queue.Topic{{Name: "t", Definition: "new", Others: []string{"old"}}}, Agent: "a"},
 		&queue.Admit{Agent: sampleSave.Agent, Prefix: "p", Fence: 300, Rate: "1/301"},
 		&queue.Postpone{Agent: sampleSave.Agent, Fence: 300, Delay: 301},
+		&queue.AwaitInbox{Agent: sampleSave.Agent, Fence: 300, Recipient: "hub", Need: inbox.Space{Messages: 5, Bytes: 302}, Delay: 301},
+		&queue.WakeSenders{Agents: []hawser.AgentID{sampleSave.Agent}},
 		&claim.ReportStepError{Agent: sampleSave.Agent, Fence: 300, Text: "frozen"},
 		&queue.Serve{Prefix: sampleSave.Agent, WakeLabel: "due"},
 		&queue.Serve{Prefix: sampleSave.Agent, Votes: true},

@@ -134,6 +134,8 @@ var commandTypes = [...]struct {
 	89: {table.Level11, newCommand[history.SendTagging]},
 	90: {table.Level11, newCommand[Separate]},
 	91: {table.Level11, newCommand[twophase.SettleTxn]},
+	92: {table.Level11, newCommand[queue.AwaitInbox]},
+	93: {table.Level11, newCommand[queue.WakeSenders]},
 }
 
 func newCommand[T any, P interface {

@@ -4,6 +4,7 @@
 package fsm_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -113,12 +114,16 @@ func TestVotes_IgnoreLimits(t *testing.T) {
 }
 
 // Claim: after any commands, and after a restore, an agent is listed for votes exactly while its prefix is
-// served for votes, it has no owner, and it must vote or acknowledge. No locked agent is listed for a step.
+// served for votes, it has no owner, and it must vote or acknowledge. No agent is listed for a step while
+// it is locked or waits for an inbox, and the waits form no cycle.
 func TestVotes_MatchRecomputation(t *testing.T) {
 	testutil.SkipUnderRace(t)
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 2))
 	g := &voteGenerator{queueTester: newVoteTester(t), rng: rng, votes: true}
 	for i := range 2000 {
+		if i == 400 {
+			g.do(&fsm.RaiseLevel{Level: table.Level11})
+		}
 		if i == 1000 {
 			g.checkBatching()
 			g.importer, g.votes = restore(t, g.m), false
@@ -127,7 +132,7 @@ func TestVotes_MatchRecomputation(t *testing.T) {
 		c := g.command(pick(rng, voteAgents...))
 		g.try(c)
 		g.backfill()
-		g.see(func(v *fsm.View) error { return g.check(v.Tx(), c) })
+		g.see(func(v *fsm.View) error { return cmp.Or(checkInboxWaits(v.Tx(), voteAgents), g.check(v.Tx(), c)) })
 	}
 	if g.listed < 100 {
 		t.Errorf("agents were listed only %d times", g.listed)
@@ -175,7 +180,11 @@ func (g *voteGenerator) command(name string) fsm.Command {
 		return &claim.Acquire{Resource: claim.Of(a.ID), Lease: lease}
 	case n < 45:
 		return &queue.Postpone{Agent: a.ID, Fence: g.fence(name), Delay: time.Duration(g.rng.Int64N(2e8))}
-	case n < 72 && owner != nil:
+	case n < 52 && g.m.Info().Level >= table.Level11:
+		return &queue.AwaitInbox{Agent: a.ID, Fence: g.fence(name), Recipient: pick(g.rng, voteAgents...), Need: oneMessage, Delay: 1e8}
+	case n < 54 && g.m.Info().Level >= table.Level11:
+		return &queue.WakeSenders{Agents: []hawser.AgentID{a.ID}}
+	case n < 76 && owner != nil:
 		return &claim.EndLease{Lease: owner.Lease, Term: pick[uint64](g.rng, 0, 0, 1)}
 	}
 	return g.txnCommand(name, labels)
@@ -231,6 +240,8 @@ func (g *voteGenerator) check(tx *table.Tx, after fsm.Command) error {
 		}
 		if due.Reason == hawser.DueVote {
 			got = append(got, due.Agent.Name)
+		} else if g.awaited(due.Agent.Name) != "" {
+			return fmt.Errorf("after %T %+v, %s is granted although it waits for an inbox", after, after, due.Agent.Name)
 		}
 	}
 	slices.Sort(got)

@@ -6,6 +6,7 @@ package fsm
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/hawserdb/hawser"
@@ -158,6 +159,11 @@ func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSu
 		}
 		found = append(found, kept...)
 	}
+	full, err := w.fullInbox(a)
+	if err != nil {
+		return nil, err
+	}
+	found = append(found, full...)
 	if owner != nil {
 		return found, nil
 	}
@@ -239,6 +245,16 @@ func (w *waitingScanner) stepError(a *table.Agent, head *table.VersionRecord, ow
 	}
 	last := &a.LastError
 	return []hawser.Waiting{{Kind: hawser.WaitingCrash, Agent: a.ID, Since: table.Unix(last.Since), Text: text, Instance: last.Instance}}, nil
+}
+
+// fullInbox returns an item if the agent waits for room in an inbox.
+func (w *waitingScanner) fullInbox(a *table.Agent) ([]hawser.Waiting, error) {
+	wait, err := queue.Index{Tx: w.tx}.InboxWaitOf(a)
+	if err != nil || wait.IsZero() {
+		return nil, err
+	}
+	text := fmt.Sprintf("the inbox of %q is full; the step is repeated when it has room", wait.Recipient)
+	return []hawser.Waiting{{Kind: hawser.WaitingInbox, Agent: a.ID, ID: wait.Recipient, Since: table.Unix(wait.Since), Text: text}}, nil
 }
 
 // quarantine returns a [hawser.Waiting] item if the agent's supervisor has quarantined the agent.

@@ -200,7 +200,12 @@ var Table = []Row{
 	prefixRow[*hawserv1.ClaimAnyRequest](hawserv1.Coordination_ClaimAny_FullMethodName, auth.Write),
 
 	prefixRow[*hawserv1.ClaimDueRequest](hawserv1.Queues_ClaimDue_FullMethodName, auth.Write),
-	agentRow[*hawserv1.PostponeRequest](hawserv1.Queues_Postpone_FullMethodName, auth.Write),
+	on(hawserv1.Queues_Postpone_FullMethodName, auth.Write, "the agent, and the agent whose inbox it waits for", func(q *permissionCheck, r *hawserv1.PostponeRequest) {
+		q.agent(auth.Write, r.GetAgent())
+		if r.GetInbox() != nil {
+			q.agent(auth.Write, &hawserv1.Agent{Namespace: r.GetAgent().GetNamespace(), Name: r.GetInbox().GetAgent()})
+		}
+	}),
 	prefixRow[*hawserv1.AdmitRequest](hawserv1.Queues_Admit_FullMethodName, auth.Write),
 	listRow[*hawserv1.ListQueuesRequest](hawserv1.Queues_ListQueues_FullMethodName),
 	prefixRow[*hawserv1.UnserveRequest](hawserv1.Queues_Unserve_FullMethodName, auth.Operate),

@@ -212,7 +212,8 @@ func (c Inboxes) Sender(id hawser.AgentID, number uint64) (hawser.VersionRef, er
 // Backlog describes the messages that wait in an inbox.
 type Backlog struct {
 	Count uint64
-	// OldestSent is the time at which the oldest message was sent, if Count is not 0.
+	// First is the number of the oldest message, and OldestSent is when it was sent, if Count is not 0.
+	First      uint64
 	OldestSent int64
 	// IsHalfFull is set if the messages reach half of the limit on their number or on their size.
 	IsHalfFull bool
@@ -228,7 +229,7 @@ func (c Inboxes) Backlog(id hawser.AgentID) (Backlog, error) {
 	if err != nil || m == nil {
 		return Backlog{}, table.DamagedOr(err, "message", id, box.first)
 	}
-	return Backlog{Count: box.count, OldestSent: m.sent, IsHalfFull: box.count >= maxInbox/2 || box.bytes >= maxInboxBytes/2}, nil
+	return Backlog{Count: box.count, First: box.first, OldestSent: m.sent, IsHalfFull: box.count >= maxInbox/2 || box.bytes >= maxInboxBytes/2}, nil
 }
 
 // message returns a stored message, or nil if it does not exist.

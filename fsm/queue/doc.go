@@ -72,6 +72,13 @@
 // From level 10 on, a queue also lists its unclaimed agents whose inboxes are half full. After a grant to
 // any other agent, a [Claim] takes the first of them that is due and within its limit. They take turns.
 //
+// # Full inboxes
+//
+// From level 11 on, an agent whose step was given up for a full inbox waits in a list of that inbox
+// ([AwaitInbox]). Its step entry is paused, and its vote entry is not affected. The leader ends the wait
+// when the inbox has room ([WakeSenders]). Archives hold no waits, so each such step is repeated once after
+// a restore.
+//
 // # Keys
 //
 // All keys begin with [table.PrefixDueIndex]. "queue" is "ns 0 prefix 0 topic 0", and "limit" is
@@ -82,6 +89,7 @@
 //	b ns 0 prefix               pending backfill; ns is empty for the whole cluster
 //	c queue time name           agent with a half-full inbox, by its turn
 //	d queue def 0 time name     waiting agent, by the definition of its limit
+//	i ns 0 name 0 time sender   agent that waits for the inbox of another
 //	k digests                   claimed agents, rate and lanes of a limit key
 //	l limit topic 0 time name   agent in a lane
 //	m                           counters

@@ -50,8 +50,8 @@ type placement struct {
 	prefix, topic string
 	terms
 	isRunning bool
-	// isPaused is set while a transaction keeps the agent from its steps. The agent then counts as
-	// sleeping, and is in no list. The field is stored from [table.Level9] on.
+	// isPaused is set while a transaction or an [InboxWait] keeps the agent from its steps. The agent then
+	// counts as sleeping, and is in no list of its queue. The field is stored from [table.Level9] on.
 	isPaused bool
 	// lease is the lease named in the label [hawser.LabelLease], if the agent is running under that
 	// lease without a claim. Otherwise it is zero.
@@ -82,6 +82,8 @@ type attempts struct {
 	// time to a [lane] that has forgotten the grant, so these keep it behind the other keys. Both are stored
 	// from [table.Level6] on.
 	granted, released int64
+	// wait ends like a postponement. It is stored from [table.Level11] on.
+	wait InboxWait
 }
 
 // Fields implements [table.Record].
@@ -94,7 +96,8 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
-	hasLevel6 := func() bool { return e.granted != 0 || e.crowdedSince != 0 }
+	hasLevel10 := func() bool { return e.crowdedSince != 0 || !e.wait.IsZero() }
+	hasLevel6 := func() bool { return e.granted != 0 || hasLevel10() }
 	hasLevel5 := func() bool {
 		return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted || hasLevel6()
 	}
@@ -106,9 +109,13 @@ func (e *entry) Fields(f *table.Fields) {
 			f.Bool(&e.isInCohort)
 			if f.More(hasLevel6()) {
 				f.Int63(&e.granted, &e.released)
-				if f.More(e.crowdedSince != 0) {
+				if f.More(hasLevel10()) {
 					f.Int63(&e.crowdedSince)
-					f.Check(e.crowdedSince != 0)
+					if f.More(!e.wait.IsZero()) {
+						e.wait.Fields(f)
+						f.Check(!e.wait.IsZero())
+					}
+					f.Check(hasLevel10())
 				}
 				f.Check(hasLevel6())
 			}
@@ -254,10 +261,14 @@ func (x Index) derive(s *subject, old *entry, edit func(*attempts)) (e entry, gr
 		return entry{}, 0, nil
 	}
 	e.time = x.keepPlace(s, old, &e)
-	e.crowdedSince = x.crowdedSince(messages, old, &e)
 	if old.isRunning && !e.isPostponed && e.expired == 0 && e.time > x.State.Time && e.time > e.notBefore {
 		e.attempts = attempts{epoch: e.epoch} // the work that failed is gone, as after a dropped message, and the agent only sleeps
 	}
+	if s.rules.listen && e.wait.firstMessage != 0 && e.wait.firstMessage != messages.First {
+		e.wait = InboxWait{}
+	}
+	e.isPaused = e.isPaused || !e.wait.IsZero()
+	e.crowdedSince = x.crowdedSince(messages, old, &e)
 	if e.granted != 0 && e.released == 0 {
 		e.released = x.turn()
 	}
@@ -287,11 +298,12 @@ func (x Index) deriveClaim(a *table.Agent, old, e *entry) (granted int64, err er
 }
 
 // at returns a copy of a, the agent's claim and postponement data, as it applies when the
-// agent's newest version has the given number. If that version is new, the postponement and the
-// failure count are reset. If edit is not nil, it may change the copy.
+// agent's newest version has the given number. If that version is new, the postponement, the wait
+// and the failure count are reset. If edit is not nil, it may change the copy.
 func (a attempts) at(version uint64, edit func(*attempts)) attempts {
 	if a.version != version {
 		a.isPostponed, a.notBefore, a.failures = false, 0, 0
+		a.wait = InboxWait{}
 	}
 	if edit != nil {
 		edited := a // only this copy escapes to the heap
@@ -356,6 +368,7 @@ func (x Index) replace(family byte, id hawser.AgentID, old, e entry, granted int
 	if err := x.joinCrowd(id, &e); err != nil {
 		return err
 	}
+	x.listWait(id, &old.wait, &e.wait)
 	if e.exists() {
 		x.Put(entryKey(family, id), table.Encode(nil, &e))
 	} else {

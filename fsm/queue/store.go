@@ -18,6 +18,7 @@ const (
 	familyBackfill = 'b'
 	familyCrowd    = 'c'
 	familyCohort   = 'd'
+	familySender   = 'i'
 	familyLimit    = 'k'
 	familyLane     = 'l'
 	familyCounters = 'm'

@@ -85,7 +85,9 @@ func (s *subject) isAfterCommit() bool { return s.votes && s.head.Kind == hawser
 // stepAttempts returns the attempts of the step entry old. They outlast a commit, but no other version.
 func (s *subject) stepAttempts(old *entry) attempts {
 	a := old.attempts
-	if s.isAfterCommit() && a.version == s.head.Parent {
+	keepsBackoff := s.isAfterCommit() && a.version == s.head.Parent
+	keepsWait := s.head.Kind == hawser.RequestTxn && !a.wait.IsZero()
+	if keepsBackoff || keepsWait {
 		a.version = s.agent.Live
 	}
 	return a

@@ -615,7 +615,7 @@ type InboxRequest struct {
 	// Stream only the messages whose numbers are greater than this value.
 	After uint64       `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
 	Read  *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
-	// The max number of messages in one response, at most 100. 0 means 100.
+	// If set, the stream ends after its first response with messages, which has at most this many, or 100.
 	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Stream only answers to questions: the messages with the label hawser.answers.
 	Answers       bool `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`

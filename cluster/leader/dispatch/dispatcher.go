@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -35,7 +36,11 @@ type term struct {
 	ctx context.Context //nolint:containedctx // calls start goroutines that must end with the term, not with the call
 	// backfills signals that existing agents may need to be added to the index of due agents.
 	backfills chan struct{}
-	running   sync.WaitGroup
+	// applied signals that entries were applied, and newSenders that an agent has begun to wait for an inbox.
+	// hasNewSenders is set with that signal, and cleared before the next search for senders.
+	applied, newSenders chan struct{}
+	hasNewSenders       atomic.Bool
+	running             sync.WaitGroup
 	// groups is keyed by namespace and prefix. Dispatcher.mu guards it.
 	groups map[hawser.AgentID]*group
 }
@@ -65,11 +70,15 @@ type Grants struct {
 
 var errNotLeading error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "queues", Msg: "the leader is changing; retry"}
 
-// Run is the [leader.Job] that gives due agents to waiting workers, and adds existing agents to the
-// index of due agents.
+// Run is the [leader.Job] that gives due agents to waiting workers, wakes the senders of inboxes that
+// have room, and adds existing agents to the index of due agents.
 func (d *Dispatcher) Run(ctx context.Context, of leader.Term) {
-	t := &term{Term: of, ctx: ctx, backfills: make(chan struct{}, 1), groups: map[hawser.AgentID]*group{}}
+	t := &term{
+		Term: of, ctx: ctx, groups: map[hawser.AgentID]*group{},
+		backfills: make(chan struct{}, 1), applied: make(chan struct{}, 1), newSenders: make(chan struct{}, 1),
+	}
 	d.setTerm(t)
+	t.running.Go(func() { t.runSenders(ctx) })
 	t.runBackfills(ctx)
 	d.setTerm(nil)
 	t.running.Wait()
@@ -171,18 +180,22 @@ func (d *Dispatcher) enqueue(t *term, c *call) (*group, error) {
 }
 
 // OnApplied wakes the waiting calls that the applied entries may affect. If necessary, it also
-// wakes the job that adds existing agents to the index of due agents.
+// wakes the jobs for backfills and for the senders of full inboxes.
 func (d *Dispatcher) OnApplied(applied []fsm.Applied) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.term == nil {
 		return
 	}
+	signal(d.term.applied)
 	for i := range applied {
 		for k, c := range applied[i].Commands {
 			switch c.(type) {
 			case *fsm.RaiseLevel, *history.ImportEnd, *queue.Serve, *queue.Unserve:
 				signal(d.term.backfills)
+			case *queue.AwaitInbox:
+				d.term.hasNewSenders.Store(true)
+				signal(d.term.newSenders)
 			}
 			for _, prefix := range applied[i].Results[k].Scheduled {
 				if g := d.term.groups[prefix]; g != nil {

@@ -18,9 +18,17 @@
 // If a caller has gone by the time its command is applied, the round releases the new claims before
 // the next round begins. A retry of the call thus never receives a claim that is about to be released.
 //
+// # Full inboxes
+//
+// An agent whose step was given up for a full inbox waits until the Dispatcher wakes it. The Dispatcher wakes
+// only as many senders as fit, and reserves their room in its own memory until their steps end. If no woken
+// sender ends a step for 10 s, it offers the room to the next ones. So an agent waits indefinitely only if its save
+// would be refused, and a wait blocks no step that could succeed.
+//
 // # Goroutines
 //
-// Package leader runs [Dispatcher.Run], which also runs the backfills of the index. A group's
-// goroutine ends when it has no call and no worker's definition of a limit is in use. It
+// Package leader runs [Dispatcher.Run], which also runs the backfills of the index, and starts one
+// goroutine for the senders of full inboxes. A group's goroutine
+// ends when it has no call and no worker's definition of a limit is in use. It
 // starts one goroutine per proposal. Run waits for all of them.
 package dispatch

@@ -14,9 +14,9 @@ const maxFound = 2000;
 
 /** An item that is blocked until a person acts. */
 export interface Waiting {
-  kind: "question" | "message" | "effect" | "transaction" | "quarantine" | "crash";
+  kind: "question" | "message" | "effect" | "transaction" | "quarantine" | "crash" | "inbox";
   agent: string;
-  /** The id of the effect or transaction. */
+  /** The id of the effect or transaction, or the agent whose inbox is full. */
   id?: string;
   /** The number of the message, or of the version that contains the question or crashed. An agent that keeps failing has none. */
   number?: number;

@@ -49,7 +49,7 @@ func (p Payload) Data() []byte { return bytesOf(p.Text, p.Bytes) }
 
 // Waiting is an item that needs action from a person.
 type Waiting struct {
-	Kind      string    `json:"kind" enum:"question,message,effect,transaction,quarantine,crash"`
+	Kind      string    `json:"kind" enum:"question,message,effect,transaction,quarantine,crash,inbox"`
 	Agent     string    `json:"agent"`
 	ID        string    `json:"id,omitempty" doc:"id of the effect or transaction"`
 	Number    uint64    `json:"number,omitempty" doc:"number of the message, or of the version that has the question"`

@@ -138,6 +138,11 @@ var HintKinds = []condition.Kind{
 		Do:      "hawser agent waiting AGENT", More: "troubleshooting.md#what-waits-for-a-person",
 	},
 	{
+		Name: "inbox-full", Help: "Served agents wait for an agent whose inbox is full.",
+		Follows: "The senders get no step until the recipient consumes messages or is deleted.",
+		Do:      "hawser agent show AGENT   # shows whether the recipient runs\nhawser agent waiting   # lists the senders", More: "reference/serve.md#full-inboxes",
+	},
+	{
 		Name: "agent-saves-often", Help: "An agent saves 20 or more times per second.",
 		Follows: "A program that is stuck in a loop fills the disks and slows down other agents.",
 		Do:      "hawser state versions AGENT --limit 5   # shows the writer", More: "reference/node.md#disk-space",

@@ -10,7 +10,7 @@ import { AnomalyList, useAnomalies } from "../anomalies";
 import { type Agent, type Effect, fetchJSON, type Holding, type Message, path, type Version } from "../api";
 import { load as loadPast } from "../audit";
 import { Leaderless } from "../cluster-status";
-import { Ago, Breadcrumbs, Commands, Elapsed, Failure, Name, Pending } from "../components";
+import { AgentLink, Ago, Breadcrumbs, Commands, Elapsed, Failure, Name, Pending } from "../components";
 import { capitalize, command, count, countItems, digits, formatTime, targetArgs } from "../format";
 import { useEvents, useLoad } from "../hooks";
 import { contentKind, isThread } from "../kinds";
@@ -419,6 +419,14 @@ function Blocked({ name, known }: { name: string; known: Known | undefined }) {
       <p>
         <span class="needed">The thread has crashed:</span> {crash.text}. <a href={href("waiting", name)}>Resume or dismiss it</a>
         .
+      </p>
+    );
+  }
+  const inbox = waiting.find(({ kind }) => kind === "inbox");
+  if (inbox && waiting.length === 1) {
+    return (
+      <p>
+        <span class="needed">The next step waits</span> for <AgentLink name={inbox.id ?? ""} />, whose inbox is full.
       </p>
     );
   }

@@ -172,12 +172,13 @@ function abandoned(left: readonly Moment[]): Alert[] {
   }));
 }
 
-/** Returns one entry each for crashed threads, failing agents and all other waiting items. All link to the screen of waiting items. */
+/** Returns one entry each for crashed threads, failing agents, senders to full inboxes and all other waiting items. */
 function waits(known: Known | undefined): Alert[] {
   const all = known?.all.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since)) ?? [];
   const failing = all.filter(isFailing);
   const crashes = all.filter((one) => one.kind === "crash" && !isFailing(one));
-  const others = all.filter(({ kind }) => kind !== "crash");
+  const senders = all.filter(({ kind }) => kind === "inbox");
+  const others = all.filter(({ kind }) => kind !== "crash" && kind !== "inbox");
   const isComplete = known?.scannedTo === undefined;
   const alerts: Alert[] = [];
   if (crashes[0]) {
@@ -196,6 +197,15 @@ function waits(known: Known | undefined): Alert[] {
       cause: <a href={href("waiting")}>{`${capitalize(agents)} ${failing.length === 1 ? "makes" : "make"} no progress`}</a>,
       follows: `${failing[0].agent}: ${failing[0].text}`,
       since: failing[0].since,
+    });
+  }
+  if (senders[0]) {
+    const agents = `${isComplete ? "" : "at least "}${count(senders.length, "agent")}`;
+    alerts.push({
+      id: "senders",
+      cause: <a href={href("waiting")}>{`${capitalize(agents)} ${senders.length === 1 ? "waits" : "wait"} for a full inbox`}</a>,
+      follows: `${senders[0].agent} continues when ${senders[0].id} has consumed messages.`,
+      since: senders[0].since,
     });
   }
   if (others[0]) {

@@ -76,7 +76,7 @@ export function Waiting({ place }: { place: Place }) {
       {isComplete && all?.length === 0 && (
         <p class="empty">
           This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, quarantined agents,
-          crashed threads, and agents whose steps fail.
+          crashed threads, and agents whose steps fail or wait for a full inbox.
         </p>
       )}
       <ul class="needs">
@@ -191,6 +191,16 @@ const parts: Record<
     summary: "Resume or dismiss",
     action: "rollback",
     Form: CrashForm,
+  },
+  inbox: {
+    cause: ({ agent, id = "" }) => (
+      <>
+        <AgentLink name={agent} /> waits for <AgentLink name={id} />, whose inbox is full
+      </>
+    ),
+    summary: "What to do",
+    action: "save",
+    Form: () => <p>Get the recipient running. The step is repeated when the inbox has room, or when the recipient is deleted.</p>,
   },
 };
 
