@@ -66,7 +66,7 @@ func measureSaves(t *testing.T, volumes []*cloudVolume, save saveFunc, large, sm
 	var latencies []time.Duration
 	var bytes atomic.Int64
 	var clients sync.WaitGroup
-	flushesBefore, began := countFlushes(t, volumes), time.Now()
+	before, began := meanWork(t, volumes), time.Now()
 	run := func(name string, size int, done func(took time.Duration)) {
 		for state := make([]byte, size); time.Since(began) < d; {
 			_, _ = rand.Read(state)
@@ -92,7 +92,8 @@ func measureSaves(t *testing.T, volumes []*cloudVolume, save saveFunc, large, sm
 		})
 	}
 	clients.Wait()
-	took, flushes := time.Since(began), float64(countFlushes(t, volumes)-flushesBefore)/float64(len(volumes))
+	took, after := time.Since(began), meanWork(t, volumes)
+	flushes, saved := after.flushes-before.flushes, float64(bytes.Load())
 	text := fmt.Sprintf("%d large and %d small clients:", large, small)
 	if n := len(latencies); n > 0 {
 		slices.Sort(latencies)
@@ -101,15 +102,8 @@ func measureSaves(t *testing.T, volumes []*cloudVolume, save saveFunc, large, sm
 	if large == 0 {
 		return text + fmt.Sprintf(" %.2f flushes per save and node", flushes/float64(len(latencies)))
 	}
-	return text + fmt.Sprintf(" %.1f MB/s, %.1f flushes per MiB and node", float64(bytes.Load())/1e6/took.Seconds(), flushes/float64(bytes.Load()>>20))
-}
-
-func countFlushes(t *testing.T, volumes []*cloudVolume) (sum int) {
-	t.Helper()
-	for _, v := range volumes {
-		sum += v.flushes(t)
-	}
-	return sum
+	return text + fmt.Sprintf(" %.1f MB/s; on each node %.1f flushes per MiB, and %.1f bytes written per byte",
+		saved/1e6/took.Seconds(), flushes/(saved/(1<<20)), (after.written-before.written)/saved)
 }
 
 // hawserSaver saves through one connection for the large states, and another for the small ones.

@@ -4,10 +4,13 @@
 package trials
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"flag"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -182,7 +185,8 @@ func diskUsage(dir string) string {
 }
 
 // Claim: a node with 512 MiB holds a large state with small changes, and stays below 450 MiB while it
-// verifies that state, also after a restart. If it cannot rebuild the state, it names the agent.
+// verifies that state, also after a restart. If it cannot rebuild the state, it names the agent. No HTTP
+// request for a large state kills it.
 func testSmallNode(t *testing.T) {
 	const memory, limit, verifyTime = 512 << 20, 450, 30 * time.Second
 	group, dir := memoryCgroup(t, memory), t.TempDir()
@@ -217,6 +221,38 @@ func testSmallNode(t *testing.T) {
 		cmdtest.NoError(t, c.StartAll())
 		c.WaitReady(t)
 	}
+	ctx, cancel = context.WithCancel(ctx)
+	var callers sync.WaitGroup
+	defer callers.Wait()
+	defer cancel()
+	for _, size := range []int{20 << 20, 60 << 20, 100 << 20, len(state)} {
+		callers.Go(func() { saveAndLoad(ctx, t, plan[0].HTTP, state[:min(size, len(state))]) })
+	}
+	t.Logf("with HTTP requests, the node takes up to %d MiB", peakAnonymous(t, c.Process(0), verifyTime))
+}
+
+// saveAndLoad saves and loads versions of a state over HTTP until ctx ends, and also loads the agent "large".
+// It logs the number of responses with each status.
+func saveAndLoad(ctx context.Context, t *testing.T, address string, state []byte) {
+	statuses := map[string]int{}
+	call := func(method, agent string, body io.Reader, size int) {
+		req, _ := http.NewRequestWithContext(ctx, method, "http://"+address+"/v1/state/"+agent, body)
+		req.ContentLength = int64(size)
+		resp, err := http.DefaultClient.Do(req)
+		if err == nil { // the node closes the connection of an upload that it rejects
+			_, _ = io.Copy(io.Discard, resp.Body)
+			_ = resp.Body.Close()
+			statuses[fmt.Sprint(method, " ", agent, " ", resp.StatusCode)]++
+		}
+		async.Sleep(ctx, 500*time.Millisecond)
+	}
+	for name := fmt.Sprint(len(state)>>20, "MiB"); ctx.Err() == nil; {
+		change := rand.Text()
+		call(http.MethodPut, name, io.MultiReader(strings.NewReader(change), bytes.NewReader(state[len(change):])), len(state))
+		call(http.MethodGet, name, nil, 0)
+		call(http.MethodGet, "large", nil, 0)
+	}
+	t.Log(statuses)
 }
 
 // peakAnonymous returns the most anonymous memory that a process takes during d, in MiB.

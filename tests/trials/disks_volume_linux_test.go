@@ -75,26 +75,35 @@ func newCloudVolumes(t *testing.T, n int) []*cloudVolume {
 			cmdtest.NoError(t, cmd.Wait())
 		})
 		v := &cloudVolume{commands: in, answers: bufio.NewReader(out)}
-		v.flushes(t) // the first answer follows the mount
+		v.stall(t, 0) // the first answer follows the mount
 		v.dir = mountImage(t, filepath.Join(served, "image"))
 		volumes[i] = v
 	}
 	return volumes
 }
 
-// stall makes the volume serve no request for d. It returns at once, with the number of flushes so far.
-func (v *cloudVolume) stall(t *testing.T, d time.Duration) (flushes int) {
+// volumeWork counts the flushes and the written bytes of a volume.
+type volumeWork struct{ flushes, written float64 }
+
+// stall makes the volume serve no request for d. It returns at once, with the volume's work so far.
+func (v *cloudVolume) stall(t *testing.T, d time.Duration) (work volumeWork) {
 	t.Helper()
 	_, err := fmt.Fprintln(v.commands, d)
 	cmdtest.NoError(t, err)
-	_, err = fmt.Fscanln(v.answers, &flushes)
+	_, err = fmt.Fscanln(v.answers, &work.flushes, &work.written)
 	cmdtest.NoError(t, err)
-	return flushes
+	return work
 }
 
-func (v *cloudVolume) flushes(t *testing.T) int {
+// meanWork returns the mean work of the volumes so far.
+func meanWork(t *testing.T, volumes []*cloudVolume) (mean volumeWork) {
 	t.Helper()
-	return v.stall(t, 0)
+	for _, v := range volumes {
+		work := v.stall(t, 0)
+		mean.flushes += work.flushes / float64(len(volumes))
+		mean.written += work.written / float64(len(volumes))
+	}
+	return mean
 }
 
 // startOnVolumes starts one node of program on each volume.

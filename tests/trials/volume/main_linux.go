@@ -7,7 +7,7 @@
 //	volume [flags] IMAGE MOUNT
 //
 // Each line on its standard input is a duration for which the volume stalls, which may be 0s. Volume
-// answers with the number of flushes so far. It unmounts and exits at the end of its input.
+// answers with the numbers of flushes and of written bytes so far. It unmounts and exits at the end of its input.
 package main
 
 import (
@@ -43,6 +43,7 @@ type image struct {
 	file    *os.File
 	size    int64
 	flushes atomic.Int64
+	written atomic.Int64
 
 	mu sync.Mutex
 	// idleAt is the time at which the volume has served all requests so far. It is guarded by mu.
@@ -96,6 +97,7 @@ func (m *image) Read(_ context.Context, _ fs.FileHandle, b []byte, at int64) (fu
 func (m *image) Write(_ context.Context, _ fs.FileHandle, b []byte, at int64) (uint32, syscall.Errno) {
 	sleep(m.occupy(transferTime(len(b))))
 	n, err := m.file.WriteAt(b, at)
+	m.written.Add(int64(n))
 	return uint32(n), fs.ToErrno(err)
 }
 
@@ -145,7 +147,7 @@ func (m *image) obey() error {
 			return err
 		}
 		m.occupy(stall)
-		if _, err := fmt.Fprintln(os.Stdout, m.flushes.Load()); err != nil {
+		if _, err := fmt.Fprintln(os.Stdout, m.flushes.Load(), m.written.Load()); err != nil {
 			return err
 		}
 	}
