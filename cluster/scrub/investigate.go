@@ -39,8 +39,7 @@ const (
 func (s *Scrubber) Suspect(version hawser.VersionRef) { s.suspects.add(version, time.Now()) }
 
 // Inspect rebuilds a version and returns a report on this node's copy. It serves one caller at a
-// time. It returns a [*MemoryError] instead of a report if the node cannot rebuild the version, so that no
-// node counts this copy as a failed verification.
+// time.
 func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (report Report, err error) {
 	select {
 	case s.inspecting <- struct{}{}:
@@ -54,15 +53,11 @@ func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (repo
 			return err
 		}
 		report = Report{SHA256: described.SHA256, State: described.State, Sums: sums}
-		var result error
 		_, _, err = s.cfg.Gate.Verify(ctx, v, version.Agent, version.Number, version.Number, func(found history.Verdict) bool {
-			result = found.Err
 			report.Verified = found.Err == nil
+			report.Unchecked = isMemoryError(found.Err)
 			return false
 		})
-		if isMemoryError(result) {
-			return result
-		}
 		return err
 	})
 	return report, err
@@ -73,13 +68,13 @@ func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (repo
 func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 	own, err := s.Inspect(ctx, version)
 	switch {
-	case errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrVersionGone), isMemoryError(err):
+	case errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrVersionGone):
 		s.suspects.settle(version)
 		return
 	case err != nil:
 		s.handleError("investigate a version", err)
 		return
-	case own.Verified, own.State != hawser.VersionLive:
+	case own.Verified, own.Unchecked, own.State != hawser.VersionLive:
 		s.suspects.settle(version)
 		return
 	}
@@ -186,7 +181,7 @@ func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.Versio
 }
 
 // repair replaces each local content of the version that differs from the given node's content.
-// That node's copy of the version has passed verification.
+// That node's copy of the version is intact.
 func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, right Report, node string) {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
@@ -204,7 +199,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 	}
 	s.counts.repaired.Add(int64(repaired))
 	again, err := s.Inspect(ctx, version)
-	if (err == nil && again.Verified) || isMemoryError(err) { // the second case implies intact checksums
+	if err == nil && (again.Verified || again.Unchecked) {
 		s.suspects.settle(version)
 		s.cfg.Logger.Error("replaced stored data that differed from the other voters' copies; check this node's disk and memory",
 			"version", version, "contents", repaired, "node", node)
@@ -253,6 +248,9 @@ type Report struct {
 	Sums []history.Sum
 	// Verified is set if the node rebuilt the version and the hash matched.
 	Verified bool
+	// Unchecked is set if the contents match their checksums, but the node lacks the memory to rebuild the
+	// version. Such a report is no evidence for a wrong hash.
+	Unchecked bool
 }
 
 // sameBytes reports whether two nodes have the same bytes.
@@ -281,7 +279,8 @@ const (
 // diagnose compares this node's copy of a version, which fails verification, with the reports of
 // the other voters. voters is the total number of voters, and voting is set if this node is one of
 // them. If diagnose concludes that this node's bytes were altered, it also returns a node with the
-// correct bytes. A single such node is enough, because the hash proves its bytes correct.
+// correct bytes. A single such node is enough if the hash proves its bytes correct. Of the voters that
+// could check only the checksums, a majority must agree.
 func diagnose(own Report, others map[string]Report, voters int, voting bool) (verdict, string) {
 	nodes := slices.Sorted(maps.Keys(others))
 	majority := voters/2 + 1
@@ -297,21 +296,36 @@ func diagnose(own Report, others map[string]Report, voters int, voting bool) (ve
 	if foreign >= majority {
 		return broken, ""
 	}
-	all := slices.Collect(maps.Values(others))
-	if voting {
-		all = append(all, own)
+	var failed, unchecked []Report
+	if voting && own.State == hawser.VersionLive {
+		failed = append(failed, own)
 	}
-	all = slices.DeleteFunc(all, func(r Report) bool { return r.SHA256 != own.SHA256 || r.State != hawser.VersionLive })
-	for _, a := range all {
-		alike := 0
-		for _, b := range all {
-			if a.sameBytes(b) {
-				alike++
+	for _, node := range nodes {
+		switch r := others[node]; {
+		case r.SHA256 != own.SHA256 || r.State != hawser.VersionLive:
+		case r.Unchecked:
+			unchecked = append(unchecked, r)
+			if !r.sameBytes(own) && countSameBytes(unchecked, r) >= majority {
+				return altered, node
 			}
+		default:
+			failed = append(failed, r)
 		}
-		if alike >= majority {
+	}
+	for _, r := range failed {
+		if countSameBytes(failed, r) >= majority {
 			return bad, ""
 		}
 	}
 	return undecided, ""
+}
+
+// countSameBytes returns the number of reports with the bytes of r.
+func countSameBytes(reports []Report, r Report) (n int) {
+	for _, other := range reports {
+		if other.sameBytes(r) {
+			n++
+		}
+	}
+	return n
 }

@@ -90,25 +90,32 @@ func TestScrubber_SmallNodesDoNotVote(t *testing.T) {
 	}
 }
 
-// Claim: a node that cannot rebuild a version still finds a damaged content, and repairs it from a larger node.
+// Claim: a node that cannot rebuild a version still finds a damaged content. It repairs the content from one
+// larger node, or from a majority of small nodes.
 func TestScrubber_SmallNodeRepairsItsCopy(t *testing.T) {
-	r, id, state := newReplicas(t, 2), agentID("a"), largeState()
-	small := r.scrubbers[1]
-	small.cfg.Gate = NewGate(0)
-	for range 3 {
-		state = append(slices.Clone(state), "more"...)
-		r.save(id, state, sha256.Sum256(state))
+	for name, budgets := range map[string][]int64{"one large node": {Unlimited, 0}, "only small nodes": {0, 0, 0}} {
+		t.Run(name, func(t *testing.T) {
+			r, id, state := newReplicas(t, len(budgets)), agentID("a"), largeState()
+			for i, budget := range budgets {
+				r.scrubbers[i].cfg.Gate = NewGate(budget)
+			}
+			for range 3 {
+				state = append(slices.Clone(state), "more"...)
+				r.save(id, state, sha256.Sum256(state))
+			}
+			r.alter(1, flipContent)
+			small := r.scrubbers[1]
+			small.verify(t.Context(), task{agent: id, from: 3, to: 3}, &work{})
+			if got := small.Stats().Suspects; got != 1 {
+				t.Fatalf("the node has %d suspects, want 1", got)
+			}
+			small.investigate(t.Context(), hawser.VersionRef{Agent: id, Number: 3})
+			if got := small.Stats(); got.Repaired != 1 || got.Suspects != 0 {
+				t.Errorf("the statistics are %+v, want one repair and no suspect", got)
+			}
+			r.sameEverywhere()
+		})
 	}
-	r.alter(1, flipContent)
-	small.verify(t.Context(), task{agent: id, from: 3, to: 3}, &work{})
-	if got := small.Stats().Suspects; got != 1 {
-		t.Fatalf("the node has %d suspects, want 1", got)
-	}
-	small.investigate(t.Context(), hawser.VersionRef{Agent: id, Number: 3})
-	if got := small.Stats(); got.Repaired != 1 || got.Suspects != 0 {
-		t.Errorf("the statistics are %+v, want one repair and no suspect", got)
-	}
-	r.sameEverywhere()
 }
 
 // Claim: reservations wait for each other while they would exceed the budget together.

@@ -36,11 +36,11 @@ func (c RPCClient) Leader() string { return c.LeaderID() }
 
 // Stored implements [Peers].
 func (c RPCClient) Stored(ctx context.Context, node string, version hawser.VersionRef) (Report, error) {
-	r, err := peer.Call(ctx, c.Port, node, peerpb.PeerClient.Stored, &peerpb.StoredRequest{Version: versionToProto(version)})
+	r, err := peer.Call(ctx, c.Port, node, peerpb.PeerClient.Stored, &peerpb.StoredRequest{Version: versionToProto(version), AcceptsUnchecked: true})
 	if err != nil {
 		return Report{}, err
 	}
-	report := Report{State: hawser.VersionLive, Verified: r.GetVerified(), Sums: make([]history.Sum, len(r.GetSums()))}
+	report := Report{State: hawser.VersionLive, Verified: r.GetVerified(), Unchecked: r.GetUnchecked(), Sums: make([]history.Sum, len(r.GetSums()))}
 	if r.GetBad() {
 		report.State = hawser.VersionBad
 	}
@@ -98,7 +98,10 @@ func (s RPCServer) Stored(ctx context.Context, r *peerpb.StoredRequest) (*peerpb
 	if err != nil {
 		return nil, err
 	}
-	resp := &peerpb.StoredResponse{Sha256: report.SHA256[:], Bad: report.State == hawser.VersionBad, Verified: report.Verified}
+	if report.Unchecked && !r.GetAcceptsUnchecked() { // the caller would count the report as a failed verification
+		return nil, hawser.Errorf(hawser.CodeTooLarge, "stored version", version.String(), "the node lacks the memory to rebuild the version")
+	}
+	resp := &peerpb.StoredResponse{Sha256: report.SHA256[:], Bad: report.State == hawser.VersionBad, Verified: report.Verified, Unchecked: report.Unchecked}
 	for _, sum := range report.Sums {
 		resp.Sums = append(resp.Sums, &peerpb.StoredSum{
 			Segment: sum.Segment, Stamp: sum.Stamp, Position: sum.Position, Bytes: sum.Bytes, Crc32C: sum.CRC32C,

@@ -1423,10 +1423,12 @@ func (x *ReadCheckpointResponse) GetData() []byte {
 }
 
 type StoredRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       *StoredVersion         `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version *StoredVersion         `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Set if the caller understands StoredResponse.unchecked. Other callers get an error instead.
+	AcceptsUnchecked bool `protobuf:"varint,2,opt,name=accepts_unchecked,json=acceptsUnchecked,proto3" json:"accepts_unchecked,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StoredRequest) Reset() {
@@ -1464,6 +1466,13 @@ func (x *StoredRequest) GetVersion() *StoredVersion {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *StoredRequest) GetAcceptsUnchecked() bool {
+	if x != nil {
+		return x.AcceptsUnchecked
+	}
+	return false
 }
 
 // StoredVersion names a version.
@@ -1535,7 +1544,9 @@ type StoredResponse struct {
 	// Set if the node rebuilt the version's content and its hash matched.
 	Verified bool `protobuf:"varint,3,opt,name=verified,proto3" json:"verified,omitempty"`
 	// The checksums of the keyframe and the deltas from which the node rebuilds the version.
-	Sums          []*StoredSum `protobuf:"bytes,4,rep,name=sums,proto3" json:"sums,omitempty"`
+	Sums []*StoredSum `protobuf:"bytes,4,rep,name=sums,proto3" json:"sums,omitempty"`
+	// Set if the contents match their checksums, but the node lacks the memory to check the hash.
+	Unchecked     bool `protobuf:"varint,5,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1596,6 +1607,13 @@ func (x *StoredResponse) GetSums() []*StoredSum {
 		return x.Sums
 	}
 	return nil
+}
+
+func (x *StoredResponse) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
+	}
+	return false
 }
 
 // StoredSum holds the size and checksum of the keyframe or delta that the node stores at one
@@ -2648,18 +2666,20 @@ const file_peer_proto_rawDesc = "" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\",\n" +
 	"\x16ReadCheckpointResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"H\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"u\n" +
 	"\rStoredRequest\x127\n" +
-	"\aversion\x18\x01 \x01(\v2\x1d.hawser.peer.v1.StoredVersionR\aversion\"Y\n" +
+	"\aversion\x18\x01 \x01(\v2\x1d.hawser.peer.v1.StoredVersionR\aversion\x12+\n" +
+	"\x11accepts_unchecked\x18\x02 \x01(\bR\x10acceptsUnchecked\"Y\n" +
 	"\rStoredVersion\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\x85\x01\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xa3\x01\n" +
 	"\x0eStoredResponse\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x10\n" +
 	"\x03bad\x18\x02 \x01(\bR\x03bad\x12\x1a\n" +
 	"\bverified\x18\x03 \x01(\bR\bverified\x12-\n" +
-	"\x04sums\x18\x04 \x03(\v2\x19.hawser.peer.v1.StoredSumR\x04sums\"\x85\x01\n" +
+	"\x04sums\x18\x04 \x03(\v2\x19.hawser.peer.v1.StoredSumR\x04sums\x12\x1c\n" +
+	"\tunchecked\x18\x05 \x01(\bR\tunchecked\"\x85\x01\n" +
 	"\tStoredSum\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\x04R\asegment\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x04R\x05stamp\x12\x1a\n" +
