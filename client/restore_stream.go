@@ -36,6 +36,8 @@ type restoreReceiver struct {
 	// already has an earlier version, and chain holds only the deltas after that version.
 	chain []record.Content
 	based bool
+	// wantsDelta is set if the caller only joins the deltas that follow its version.
+	wantsDelta bool
 	// Large keyframes and deltas arrive in several parts. The field last is the index in the field chain of
 	// the newest one that was split in this way. The field left is the number of its parts that
 	// have not arrived yet.
@@ -91,12 +93,26 @@ func (in *restoreReceiver) begin(m *hawserv1.RestoreResponse) {
 		in.content(record.Keyframe, m.GetKeyframe(), record.MaxParts)
 	}
 	if in.room != nil && in.err == nil {
-		in.done, in.err = in.room.ReserveRestore(in.memory())
+		in.done, in.err = in.reserve(in.memory())
 	}
+}
+
+// reserve reserves memory from in.room. If the budget is too small, the error names the agent.
+func (in *restoreReceiver) reserve(state, work int) (done func(keeps bool), err error) {
+	done, err = in.room.ReserveRestore(state, work)
+	if e, ok := errors.AsType[*hawser.Error](err); ok && e.Code == hawser.CodeTooLarge {
+		return nil, &hawser.Error{Code: e.Code, Op: "restore", Key: in.version.Agent.String(), Msg: e.Msg}
+	}
+	return done, err
 }
 
 // memory returns the size of the state, and the extra bytes needed to rebuild the state.
 func (in *restoreReceiver) memory() (state, work int) {
+	if in.based && in.wantsDelta {
+		// The joined delta holds the uncompressed literals, which never exceed the state.
+		joined := int(min(in.version.Size, hawser.MaxStateSize))
+		return joined, int(in.stored.DeltaBytes)
+	}
 	state, work = int(min(in.version.Size, hawser.MaxStateSize)), int(in.stored.DeltaBytes)
 	if in.stored.Deltas > 1 {
 		work += state // applying several deltas needs a second buffer for the state
@@ -112,6 +128,24 @@ func (in *restoreReceiver) memory() (state, work int) {
 		work += state // the keyframe is unpacked into a second buffer
 	}
 	return state, work + max(int(min(keyframe.Size, hawser.MaxStateSize))-state, 0)
+}
+
+// reserveIntermediates reserves the memory for the states between the keyframe and the version. Their sizes
+// are known only when the deltas have arrived. The caller must call done after it has rebuilt the version.
+func (in *restoreReceiver) reserveIntermediates() (done func(keeps bool), err error) {
+	var excess int64
+	for _, c := range in.chain {
+		if in.room == nil || c.Kind != record.Delta {
+			continue
+		}
+		if info, err := delta.Inspect(c.Data); err == nil { // the rebuild reports an invalid delta
+			excess = max(excess, min(info.Size, hawser.MaxStateSize)-in.version.Size)
+		}
+	}
+	if excess == 0 {
+		return func(bool) {}, nil
+	}
+	return in.reserve(0, 2*int(excess)) // both buffers may grow to that size
 }
 
 // end releases the memory that was reserved for the restore. If keeps is true, the memory for the

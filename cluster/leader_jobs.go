@@ -60,7 +60,7 @@ func (n *Node) reserveRebuild(ctx context.Context, id hawser.AgentID, numbers ..
 		return nil, err
 	}
 	defer func() { _ = view.Close() }() // the reads report any failure of the store
-	return n.gate.Reserve(ctx, view, id, 0, numbers...)
+	return n.gate.Reserve(ctx, view, id, numbers...)
 }
 
 // leaderCheckInterval is the interval at which a leader checks its own performance.

@@ -16,6 +16,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/feed"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 )
@@ -92,3 +93,7 @@ func (n *Node) DialClient(ctx context.Context) (net.Conn, error) {
 // LocalCalls returns a call option for connections from [Node.DialClient]. With it, the Go client
 // runs unary calls on the caller's goroutine. The node checks and counts them like any other call.
 func (n *Node) LocalCalls() grpc.CallOption { return n.muxServer.Local(n.inProcess.Addr()) }
+
+// LargeStates returns the node's memory for large states, which the HTTP API shares with the node's
+// rebuilds.
+func (n *Node) LargeStates() *flowcontrol.Memory { return n.gate.Memory() }

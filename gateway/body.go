@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
@@ -21,6 +23,8 @@ const (
 	maxStates = 256
 	// minStateBytes and maxStateBytes bound the limit on their total memory; see [stateBytesFor].
 	minStateBytes, maxStateBytes = 32 << 20, 1 << 30
+	// uncachedMemory is the part of a node's memory that does not count toward the size of the state cache.
+	uncachedMemory = 256 << 20
 	// smallShare sets the memory reserved for small states to 1/smallShare of the total. A state is
 	// small if it fits in a body's initial buffer.
 	smallShare = 16
@@ -50,6 +54,11 @@ type stateLimiter struct {
 	// maxCharge is the most that one request counts against the limits. A request can get that much
 	// on an idle node, so a state that is larger than the limits is still transferred there.
 	maxCharge int
+	// node is the memory that the requests share with the node's rebuilds. Unlike the other limits, it is
+	// never exceeded. It counts the bytes of each request beyond flowcontrol.LargeState.
+	node *flowcontrol.Memory
+	// reclaim frees the part of node that idle states hold. It is called when node is exhausted.
+	reclaim func()
 }
 
 // stateBytesFor returns the limit on the memory for states in flight, on a node that may use the given
@@ -61,6 +70,14 @@ func stateBytesFor(memory int64) int {
 	return int(min(max(memory/4, minStateBytes), maxStateBytes))
 }
 
+// cachedBytesFor is like stateBytesFor, for the states that the server keeps as bases of deltas.
+func cachedBytesFor(memory int64) int64 {
+	if memory == 0 {
+		return client.DefaultCachedBytes
+	}
+	return min(max((memory-uncachedMemory)/8, flowcontrol.LargeState), client.DefaultCachedBytes)
+}
+
 func newStateLimiter(requests, bytes int) *stateLimiter {
 	const weight = 7
 	return &stateLimiter{
@@ -68,6 +85,8 @@ func newStateLimiter(requests, bytes int) *stateLimiter {
 		bytes:     flowcontrol.NewFairSemaphore(bytes, weight),
 		large:     flowcontrol.NewFairSemaphore(bytes-bytes/smallShare, weight),
 		maxCharge: max(bytes, minStateBytes) / 4 * 3,
+		node:      flowcontrol.NewMemory(math.MaxInt64),
+		reclaim:   func() {},
 	}
 }
 
@@ -77,6 +96,10 @@ type reservation struct {
 	load     *stateLimiter
 	identity string
 	bytes    int
+	// nodeBytes is the part of stateLimiter.node that the request holds.
+	nodeBytes int64
+	// path is the path of the request's URL, for errors.
+	path string
 }
 
 var errLoad error = &hawser.Error{
@@ -103,10 +126,49 @@ func (l *stateLimiter) charge(base, n int) (all, large int) {
 	return to - from, beyondInitialBuffer(to) - beyondInitialBuffer(from)
 }
 
-// grow reserves n more bytes.
+// beyondLargeState returns the part of a reservation that counts against stateLimiter.node.
+func beyondLargeState(bytes int) int64 { return int64(max(bytes-flowcontrol.LargeState, 0)) }
+
+// checkFits returns an error if the node is too small for a request that needs the given bytes.
+func (l *stateLimiter) checkFits(path string, bytes int) error {
+	if beyondLargeState(bytes) <= l.node.Size() {
+		return nil
+	}
+	return hawser.Errorf(hawser.CodeTooLarge, "request", path,
+		"it needs %d MiB of memory, but this node has %d MiB for large states; give the node more memory, or use another node",
+		(bytes+1<<20-1)>>20, (l.node.Size()+flowcontrol.LargeState)>>20)
+}
+
+// takeFromNode takes n bytes of the node's memory, and reports whether they were free.
+func (l *stateLimiter) takeFromNode(n int64) bool {
+	if n == 0 || l.node.TryAcquire(n) {
+		return true
+	}
+	l.reclaim()
+	return l.node.TryAcquire(n)
+}
+
+// ReserveRestore implements flowcontrol.MemoryBudget for the requests without a reservation. They only
+// inspect a state, so the memory is released when the restore ends.
+func (l *stateLimiter) ReserveRestore(state, work int) (done func(keeps bool), err error) {
+	if err := l.checkFits("", state+work); err != nil {
+		return nil, err
+	}
+	n := beyondLargeState(state + work)
+	if !l.takeFromNode(n) {
+		return nil, errLoad
+	}
+	return func(bool) { l.node.Release(n) }, nil
+}
+
+// grow reserves n more bytes. It returns errLoad if they are in use, and an error that matches
+// hawser.ErrTooLarge if the node is too small for the whole reservation.
 func (s *reservation) grow(n int) error {
 	if n <= 0 {
 		return nil
+	}
+	if err := s.load.checkFits(s.path, s.bytes+n); err != nil {
+		return err
 	}
 	all, large := s.load.charge(s.bytes, n)
 	if !s.load.large.TryAcquire("", large) {
@@ -117,6 +179,12 @@ func (s *reservation) grow(n int) error {
 		return errLoad
 	}
 	s.bytes += n
+	nodeBytes := beyondLargeState(s.bytes)
+	if !s.load.takeFromNode(nodeBytes - s.nodeBytes) {
+		s.shrink(n)
+		return errLoad
+	}
+	s.nodeBytes = nodeBytes
 	return nil
 }
 
@@ -126,6 +194,18 @@ func (s *reservation) shrink(n int) {
 	all, large := s.load.charge(s.bytes, n)
 	s.load.large.Release("", large)
 	s.load.bytes.Release(s.identity, all)
+	if surplus := s.nodeBytes - beyondLargeState(s.bytes); surplus > 0 {
+		s.nodeBytes -= surplus
+		s.load.node.Release(surplus)
+	}
+}
+
+// detach hands the request's part of the node's memory to the caller, for a state that outlives the request.
+// The caller must call release when it has dropped that state.
+func (s *reservation) detach() (release func()) {
+	node, bytes := s.load.node, s.nodeBytes
+	s.nodeBytes = 0
+	return func() { node.Release(bytes) }
 }
 
 // ReserveRestore implements flowcontrol.MemoryBudget.

@@ -25,7 +25,8 @@
 // # Limits
 //
 // The server limits the number and total size of the requests that carry states. It rejects a
-// request above these limits with hawser.CodeOverloaded, before reading the body. It abandons a
-// body that stalls. Every request needs a slot from internal/flowcontrol/connlimit. A route that
+// request above these limits with hawser.CodeOverloaded, before reading the body. Large states also
+// count against [Config.LargeStates], and one that can never fit gets hawser.CodeTooLarge. The server
+// abandons a body that stalls. Every request needs a slot from internal/flowcontrol/connlimit. A route that
 // waits must take wait_ms or embed lasting, so that connlimit counts it as a stream.
 package gateway

@@ -29,6 +29,8 @@ func (c *carrying) patch(ctx context.Context, a *client.Agent, base uint64, diff
 	switch {
 	case err == nil || errors.Is(err, errLoad):
 		return patched, err
+	case errors.Is(err, hawser.ErrTooLarge):
+		return nil, needsWhole(a, fmt.Sprintf("this node lacks the memory to apply a delta to version %d", base))
 	case errors.Is(err, hawser.ErrKeyframeNeeded):
 		return nil, needsWhole(a, fmt.Sprintf("the delta does not apply to version %d", base))
 	}

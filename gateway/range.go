@@ -41,7 +41,7 @@ type stateCache struct {
 	// limit is the max total size of the states, in bytes.
 	limit int64
 
-	mu     sync.Mutex // guards the fields below, and the fields used and served of each entry
+	mu     sync.Mutex // guards the fields below, and the fields release, used and served of each entry
 	states map[cacheKey]*cacheEntry
 	bytes  int64
 }
@@ -51,6 +51,8 @@ type cacheEntry struct {
 	ready chan struct{}
 	cp    client.Checkpoint
 	err   error
+	// release returns the node's memory that the state holds. It may be nil.
+	release func()
 
 	size, served int64
 	used         time.Time
@@ -59,8 +61,10 @@ type cacheEntry struct {
 
 // read returns a state of size bytes, from the cache or by calling restore. n is the number of
 // bytes that the caller will send to its client. An entry is evicted once the bytes sent from it
-// add up to the size of the state.
-func (s *stateCache) read(ctx context.Context, key cacheKey, size, n int64, restore func() (client.Checkpoint, error)) (client.Checkpoint, error) {
+// add up to the size of the state. A new entry takes over the node's memory from held.
+func (s *stateCache) read(
+	ctx context.Context, key cacheKey, size, n int64, held *reservation, restore func() (client.Checkpoint, error),
+) (client.Checkpoint, error) {
 	state, isNew := s.find(key, size, n)
 	switch {
 	case state == nil:
@@ -70,6 +74,7 @@ func (s *stateCache) read(ctx context.Context, key cacheKey, size, n int64, rest
 		if state.cp, state.err = restore(); state.err != nil {
 			s.remove(key, state)
 		}
+		s.adopt(key, state, held)
 		return state.cp, state.err
 	}
 	select {
@@ -81,6 +86,15 @@ func (s *stateCache) read(ctx context.Context, key cacheKey, size, n int64, rest
 		return restore()
 	}
 	return state.cp, nil
+}
+
+// adopt makes an entry hold the node's memory for its state, unless the entry was removed meanwhile.
+func (s *stateCache) adopt(key cacheKey, state *cacheEntry, held *reservation) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.states[key] == state && held != nil {
+		state.release = held.detach()
+	}
 }
 
 // find returns or creates the entry for a state. It returns nil if the cache is full.
@@ -125,6 +139,13 @@ func (s *stateCache) evictLocked(size int64) bool {
 	return s.fitsLocked(size)
 }
 
+// evictIdle evicts all idle entries.
+func (s *stateCache) evictIdle() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.evictLocked(s.limit)
+}
+
 // fitsLocked reports whether a state fits into the cache. Every state fits into an empty cache.
 func (s *stateCache) fitsLocked(size int64) bool { return s.bytes == 0 || s.bytes+size <= s.limit }
 
@@ -139,6 +160,9 @@ func (s *stateCache) removeLocked(key cacheKey, state *cacheEntry) {
 		state.expiry.Stop()
 		delete(s.states, key)
 		s.bytes -= state.size
+		if state.release != nil {
+			state.release()
+		}
 	}
 }
 
@@ -166,7 +190,7 @@ func (s *Server) restoreRange(ctx context.Context, in *restoreRequest) (*stateAn
 		return out, err
 	}
 	caller := sha256.Sum256(fmt.Append(nil, ctx.Value(credentialsKey{})))
-	cp, err := s.rangeCache.read(ctx, cacheKey{a.ID(), v.Number, v.SHA256, caller}, v.Size, n, func() (client.Checkpoint, error) {
+	cp, err := s.rangeCache.read(ctx, cacheKey{a.ID(), v.Number, v.SHA256, caller}, v.Size, n, in.reservation, func() (client.Checkpoint, error) {
 		whole := &restoreRequest{named: in.named, reading: in.reading, carrying: in.carrying, Version: v.Number}
 		found, err := s.restoreFrom(ctx, whole, client.Checkpoint{}, false)
 		if err != nil {

@@ -21,7 +21,7 @@ func TestStateCache(t *testing.T) {
 			t.Helper()
 			restores := 0
 			for range pieces {
-				if _, err := s.read(t.Context(), cacheKey{number: number}, size, size/100+1, func() (client.Checkpoint, error) {
+				if _, err := s.read(t.Context(), cacheKey{number: number}, size, size/100+1, nil, func() (client.Checkpoint, error) {
 					restores++
 					return client.Checkpoint{State: []byte("x")}, nil
 				}); err != nil {

@@ -69,6 +69,7 @@ func on[In, Out any](
 						fail(w, r, err)
 						return
 					}
+					held.path = r.URL.Path
 					if !waits {
 						var end func()
 						r, end = s.track(r)
@@ -89,10 +90,15 @@ func on[In, Out any](
 				} else if waits {
 					held.end() // free the reserved memory now, because this request carries no state and may wait for minutes
 				}
+				var budget flowcontrol.MemoryBudget = s.states
 				if held.load != nil {
-					r = r.WithContext(flowcontrol.WithMemoryBudget(r.Context(), held))
+					budget = held
 				}
-				out, err := do(s, r.Context(), in)
+				ctx := flowcontrol.WithMemoryBudget(r.Context(), budget)
+				if held.load != nil { // a response may restore further states
+					r = r.WithContext(ctx)
+				}
+				out, err := do(s, ctx, in)
 				if err != nil {
 					fail(w, r, err)
 					return

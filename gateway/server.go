@@ -28,6 +28,7 @@ import (
 	clienttracing "github.com/hawserdb/hawser/client/tracing"
 	"github.com/hawserdb/hawser/gateway/console"
 	"github.com/hawserdb/hawser/internal/app/activity"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/feed"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -54,6 +55,9 @@ type Config struct {
 	// Memory is the number of bytes that the node may use, or 0 if that is unknown. States in flight
 	// get a quarter of it, and the cache for range requests an eighth.
 	Memory int64
+	// LargeStates is the result of LargeStates for the node. The server rejects a request whose states do
+	// not fit into it. If it is nil, a single request may use any amount of memory.
+	LargeStates *flowcontrol.Memory
 	// Origins lists the origins of the web pages that may call the API, in the form that
 	// [ParseOrigins] returns. By default, only the node's own pages may call the API.
 	Origins []string
@@ -139,6 +143,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	c, err := client.Dial(client.Config{
 		Endpoints: []string{cfg.Endpoint}, OnlyEndpoints: true, Instance: instance, Logger: cfg.Logger, DialOptions: options[1:],
+		MaxCachedBytes: cachedBytesFor(cfg.Memory),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("http api: %w", err)
@@ -156,6 +161,10 @@ func New(cfg Config) (*Server, error) {
 		activity:     activity.NewLister(),
 		transactions: hawserv1.NewTransactionsClient(node),
 		mux:          http.NewServeMux(), states: newStateLimiter(maxStates, stateBytesFor(cfg.Memory)), idle: make(chan struct{}),
+	}
+	if cfg.LargeStates != nil {
+		s.states.node = cfg.LargeStates
+		s.states.reclaim = s.rangeCache.evictIdle
 	}
 	s.rangeCache.limit = int64(stateBytesFor(cfg.Memory) / 2)
 	s.closing, s.close = context.WithCancel(context.Background())

@@ -30,8 +30,9 @@
 // the node's single [Gate], which admits one large state at a time, and small states without
 // waiting.
 //
-// The gate also has a budget in bytes, which the node's other rebuilds share through [Gate.Reserve]. A
+// The gate also has a budget in bytes, which the node's other rebuilds and its HTTP API share. A
 // version that exceeds the budget is never rebuilt. The gate then streams it: it checks the hash of a
-// keyframe, and only the checksums of a delta chain. Such a chain counts as neither good nor bad, and the
-// node gives other nodes no opinion on it. [Gate.Oversized] lists its agent.
+// keyframe, and only the checksums of a delta chain. Such a chain counts as neither good nor bad. A
+// damaged copy is still repaired, if a majority of the voters have the same intact bytes.
+// [Gate.Oversized] lists its agent.
 package scrub

@@ -10,18 +10,17 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 const (
 	// Large is the min size in bytes of a large state. A node rebuilds only one large state at a
 	// time.
-	Large = 8 << 20
+	Large = flowcontrol.LargeState
 	// window is the number of versions that one Verify call covers. batchContents is the number of
 	// large keyframes or deltas that Verify processes before it lets other callers rebuild their
 	// versions.
@@ -32,11 +31,9 @@ const (
 // Gate limits the concurrency and the memory of rebuilds of large versions. Create one per node with
 // [NewGate]. It is safe for concurrent use.
 type Gate struct {
-	// token has capacity 1. A caller that needs both takes it before memory.
-	token chan struct{}
-	// memory has budget bytes.
-	memory *semaphore.Weighted
-	budget int64
+	// token has capacity 1. Its holder never waits for memory.
+	token  chan struct{}
+	memory *flowcontrol.Memory
 
 	mu        sync.Mutex // guards oversized
 	oversized map[hawser.AgentID]MemoryError
@@ -47,8 +44,11 @@ const Unlimited = math.MaxInt64
 
 // NewGate returns a Gate whose rebuilds may use budget bytes together.
 func NewGate(budget int64) *Gate {
-	return &Gate{token: make(chan struct{}, 1), memory: semaphore.NewWeighted(budget), budget: budget, oversized: map[hawser.AgentID]MemoryError{}}
+	return &Gate{token: make(chan struct{}, 1), memory: flowcontrol.NewMemory(budget), oversized: map[hawser.AgentID]MemoryError{}}
 }
+
+// Memory returns the gate's budget, for other holders of large states.
+func (g *Gate) Memory() *flowcontrol.Memory { return g.memory }
 
 // enter waits for exclusive access to the gate, or until ctx is done. The caller must call leave to
 // release the gate.
@@ -147,17 +147,17 @@ func (g *Gate) verifyExclusive(
 	ctx context.Context, v GateView, id hawser.AgentID, numbers []uint64, size int64,
 ) (verdicts []history.Verdict, waited time.Duration, err error) {
 	start := time.Now()
-	leave, err := g.enter(ctx)
+	release, err := g.ReserveStates(ctx, hawser.VersionRef{Agent: id, Number: numbers[0]}, rebuildStates, size)
 	if err != nil {
 		return nil, time.Since(start), err
 	}
-	defer leave()
-	release, err := g.ReserveStates(ctx, hawser.VersionRef{Agent: id, Number: numbers[0]}, rebuildStates, size)
+	defer release()
+	leave, err := g.enter(ctx)
 	waited = time.Since(start)
 	if err != nil {
 		return nil, waited, err
 	}
-	defer release()
+	defer leave()
 	_, err = v.Verify(id, numbers[0], numbers[len(numbers)-1], func(found history.Verdict) bool {
 		verdicts = append(verdicts, found)
 		return ctx.Err() == nil
@@ -170,7 +170,7 @@ func (g *Gate) verifyExclusive(
 
 // Do runs f, which rebuilds a state of size bytes. If the state is large, Do first waits for
 // exclusive access. It returns f's error, or ctx's cause if ctx is done first. f must call
-// [Gate.Reserve] for its memory.
+// [Gate.TryReserve] for its memory.
 func (g *Gate) Do(ctx context.Context, size int64, f func() error) error {
 	if size < Large {
 		return f()

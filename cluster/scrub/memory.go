@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -23,8 +22,6 @@ const (
 	// ampleBudget holds all rebuilds that can run at once, even with the largest states. From that budget
 	// on, a gate does not measure the versions.
 	ampleBudget = 8 * hawser.MaxStateSize
-	// After a rebuild that needs more than 1/collectShare of the budget, its memory is freed at once.
-	collectShare = 4
 	// maxOversized is the max number of agents in [Gate.Oversized].
 	maxOversized = 16
 )
@@ -53,14 +50,45 @@ func isMemoryError(err error) bool {
 }
 
 // Reserve waits until the node has the memory to rebuild the given versions of an agent and hold them
-// together. size is that of a further state that the caller derives from them, or 0. The caller must call
-// release when it has dropped the states.
+// together. The caller must call release when it has dropped the states.
 //
 // The error is a [*MemoryError] if the node is too small, and ctx's cause if ctx is done first. Reserve
 // ignores versions that do not exist or are bad, because their rebuild fails.
-func (g *Gate) Reserve(ctx context.Context, v GateView, id hawser.AgentID, size int64, numbers ...uint64) (release func(), err error) {
-	if g.budget >= ampleBudget {
+func (g *Gate) Reserve(ctx context.Context, v GateView, id hawser.AgentID, numbers ...uint64) (release func(), err error) {
+	size, err := g.largestState(v, id, numbers...)
+	if err != nil {
+		return nil, err
+	}
+	return g.ReserveStates(ctx, hawser.VersionRef{Agent: id, Number: numbers[0]}, rebuildStates+len(numbers)-1, size)
+}
+
+// TryReserve is like [Gate.Reserve] for a request, which rebuilds one version and derives a state of
+// derived bytes from it. It does not wait, because the request may hold memory itself. The error matches
+// hawser.ErrOverloaded if the memory is in use.
+func (g *Gate) TryReserve(v GateView, version hawser.VersionRef, derived int64) (release func(), err error) {
+	size, err := g.largestState(v, version.Agent, version.Number)
+	if err != nil {
+		return nil, err
+	}
+	size = max(size, derived)
+	if size <= Large {
 		return func() {}, nil
+	}
+	if err := g.checkFits(version, rebuildStates, size); err != nil {
+		return nil, err
+	}
+	needed := rebuildStates * size
+	if !g.memory.TryAcquire(needed) {
+		return nil, hawser.Errorf(hawser.CodeOverloaded, "rebuild", version.String(), "the node's memory for large states is in use")
+	}
+	return func() { g.memory.Release(needed) }, nil
+}
+
+// largestState returns the size of the largest state in the delta chains of the given versions, or 0 if
+// the budget is ample.
+func (g *Gate) largestState(v GateView, id hawser.AgentID, numbers ...uint64) (size int64, err error) {
+	if g.memory.Size() >= ampleBudget {
+		return 0, nil
 	}
 	sizes := newStateSizes(v, id)
 	for _, number := range numbers {
@@ -69,11 +97,11 @@ func (g *Gate) Reserve(ctx context.Context, v GateView, id hawser.AgentID, size 
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		size = max(size, largest)
 	}
-	return g.ReserveStates(ctx, hawser.VersionRef{Agent: id, Number: numbers[0]}, rebuildStates+len(numbers)-1, size)
+	return size, nil
 }
 
 // ReserveStates is like [Gate.Reserve] for a caller that needs n states of the given size to rebuild version.
@@ -88,18 +116,13 @@ func (g *Gate) ReserveStates(ctx context.Context, version hawser.VersionRef, n i
 	}
 	needed := int64(n) * size
 	if err := g.memory.Acquire(ctx, needed); err != nil {
-		return nil, context.Cause(ctx)
+		return nil, err
 	}
-	return func() {
-		if needed > g.budget/collectShare { // the next rebuild would allocate faster than the collector frees
-			debug.FreeOSMemory()
-		}
-		g.memory.Release(needed)
-	}, nil
+	return func() { g.memory.Release(needed) }, nil
 }
 
 // fits reports whether the budget holds n states of the given size.
-func (g *Gate) fits(n int, size int64) bool { return size <= Large || int64(n)*size <= g.budget }
+func (g *Gate) fits(n int, size int64) bool { return size <= Large || int64(n)*size <= g.memory.Size() }
 
 // checkFits returns a [*MemoryError] unless the budget holds n states of the given size. It records the
 // error for [Gate.Oversized].
@@ -108,7 +131,7 @@ func (g *Gate) checkFits(version hawser.VersionRef, n int, size int64) error {
 		return nil
 	}
 	version.Agent = hawser.AgentID{Namespace: strings.Clone(version.Agent.Namespace), Name: strings.Clone(version.Agent.Name)}
-	err := MemoryError{Version: version, Needed: int64(n) * size, Budget: g.budget}
+	err := MemoryError{Version: version, Needed: int64(n) * size, Budget: g.memory.Size()}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if known, ok := g.oversized[version.Agent]; !ok || known.Version.Number <= version.Number {

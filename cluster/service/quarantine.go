@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/layout"
 )
@@ -27,7 +28,7 @@ func isQuarantined(view *fsm.View, agent hawser.AgentID) *bool {
 		return nil
 	}
 	// The state decides, because the oldest clients do not keep the record's label.
-	_, state, err := view.Materialise(agent, head.Number)
+	_, state, err := view.MaterialiseWithin(agent, head.Number, scrub.Large)
 	if err != nil {
 		return nil
 	}

@@ -78,8 +78,8 @@ func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 			return err
 		}
 		defer closeView(view)
-		release, err := b.Gate.Reserve(ctx, view, state.Agent, int64(state.Size), state.Base.Number)
-		if errors.Is(err, hawser.ErrTooLarge) { // a keyframe is verified as a stream
+		release, err := b.Gate.TryReserve(view, hawser.VersionRef{Agent: state.Agent, Number: state.Base.Number}, int64(state.Size))
+		if errors.Is(err, hawser.ErrTooLarge) || errors.Is(err, hawser.ErrOverloaded) { // a keyframe is verified as a stream
 			return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "vote", Key: state.Agent.String(), Msg: err.Error() + "; send the whole state"}
 		}
 		if err != nil {

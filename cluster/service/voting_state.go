@@ -163,7 +163,15 @@ func (b *Backend) storedState(agent hawser.AgentID, number uint64) (patchedState
 	if v.Size > maxBallotState {
 		return patchedState{}, invalid(opVote, agent, "a state of more than %d bytes must be sent as a save", maxBallotState)
 	}
+	release, err := b.Gate.TryReserve(view, hawser.VersionRef{Agent: agent, Number: v.Number}, 0)
+	if err != nil {
+		return patchedState{}, err
+	}
+	defer release()
 	_, state, err := view.Materialise(agent, v.Number)
+	if cap(state) > maxBallotState { // the buffer held a larger state of the chain
+		state = slices.Clone(state)
+	}
 	return patchedState{number: v.Number, sha: v.SHA256, chain: path.Chain, state: state}, err
 }
 

@@ -108,6 +108,12 @@ func (v *View) Load(c record.Content) (record.Content, error) {
 // states in memory at a time. Errors are those of Path, and hawser.ErrCorrupt for a version that
 // cannot be rebuilt.
 func (v *View) Materialise(id hawser.AgentID, number uint64) (hawser.Version, []byte, error) {
+	return v.MaterialiseWithin(id, number, hawser.MaxStateSize)
+}
+
+// MaterialiseWithin is like [View.Materialise], but allocates no state of more than limit bytes. The error
+// matches hawser.ErrTooLarge if the delta chain contains such a state, however small the version is.
+func (v *View) MaterialiseWithin(id hawser.AgentID, number uint64, limit int64) (hawser.Version, []byte, error) {
 	rec, err := v.version(id, number)
 	if err != nil {
 		return hawser.Version{}, nil, err
@@ -115,7 +121,7 @@ func (v *View) Materialise(id hawser.AgentID, number uint64) (hawser.Version, []
 	if rec.State != hawser.VersionLive {
 		return hawser.Version{}, nil, badVersion(id, rec)
 	}
-	b := &rebuilder{v: v}
+	b := &rebuilder{v: v, limit: limit}
 	if _, err = b.verify(rec, true); errors.Is(err, hawser.ErrCorrupt) {
 		err = corruptVersion(id, rec, err)
 	}

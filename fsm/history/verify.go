@@ -57,7 +57,7 @@ func (v *View) Verify(id hawser.AgentID, from, to uint64, yield func(Verdict) bo
 	if err != nil {
 		return 0, err
 	}
-	b := &rebuilder{v: v}
+	b := &rebuilder{v: v, limit: hawser.MaxStateSize}
 	for i, rec := range recs {
 		bytes, err := b.verifyNext(recs[i:])
 		if err != nil && !errors.Is(err, hawser.ErrCorrupt) {
@@ -109,6 +109,8 @@ func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord,
 // is in the delta chain.
 type rebuilder struct {
 	v *View
+	// limit is the max size of a state in bytes.
+	limit int64
 	// state is the most recently rebuilt state, and the field at is the location of the keyframe or
 	// delta that produced it. Both may be zero. spare is a buffer for the next state. The rebuilder
 	// owns both buffers.
@@ -195,7 +197,7 @@ func (b *rebuilder) step(next table.Place, content record.Content) (_ int64, err
 	if content, err = b.v.Load(content); err != nil {
 		return 0, err
 	}
-	state, spare, err := content.ApplyOver(b.spare, b.state, hawser.MaxStateSize)
+	state, spare, err := content.ApplyOver(b.spare, b.state, b.limit)
 	if err != nil {
 		return int64(len(content.Data)), err
 	}
@@ -206,7 +208,7 @@ func (b *rebuilder) step(next table.Place, content record.Content) (_ int64, err
 // start decompresses a keyframe, reading one part at a time.
 func (b *rebuilder) start(at table.Place, content record.Content) (int64, error) {
 	parts := &partsReader{v: b.v, content: content, rest: content.Data}
-	state, err := content.DecodeFrom(parts, b.spare, hawser.MaxStateSize)
+	state, err := content.DecodeFrom(parts, b.spare, b.limit)
 	if parts.err != nil {
 		err = parts.err
 	}

@@ -14,6 +14,8 @@
 // A [Throttle] limits the byte rate of bulk work, to leave disk, network and CPU capacity for more
 // urgent work.
 //
+// A [Memory] limits the bytes of the large states that a node holds at once.
+//
 // A [Window] limits the bytes in flight to a peer, and [RoundTrip] estimates the distance to that peer.
 //
 // [AdaptiveTimeout] estimates a node's response time, like TCP's retransmission timer. A fixed timeout

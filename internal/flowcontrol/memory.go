@@ -3,7 +3,53 @@
 
 package flowcontrol
 
-import "context"
+import (
+	"context"
+	"runtime/debug"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// LargeState is the size in bytes above which a state counts against a node's [Memory].
+const LargeState = 8 << 20
+
+// After a release of more than 1/collectShare of a [Memory], the garbage is collected at once.
+const collectShare = 4
+
+// Memory is the part of a node's memory that holds large states. Background work and requests share it.
+// It is safe for concurrent use.
+//
+// Invariant: a caller of Acquire holds nothing that a request may wait for. Requests use TryAcquire,
+// because they may hold memory already.
+type Memory struct {
+	size int64
+	free *semaphore.Weighted
+}
+
+// NewMemory returns a Memory of size bytes.
+func NewMemory(size int64) *Memory { return &Memory{size: size, free: semaphore.NewWeighted(size)} }
+
+// Size returns the total number of bytes.
+func (m *Memory) Size() int64 { return m.size }
+
+// Acquire waits for n bytes, which must not exceed Size. It returns ctx's cause if ctx is done first.
+func (m *Memory) Acquire(ctx context.Context, n int64) error {
+	if err := m.free.Acquire(ctx, n); err != nil {
+		return context.Cause(ctx)
+	}
+	return nil
+}
+
+// TryAcquire takes n bytes if they are free and no caller waits. It reports whether it took them.
+func (m *Memory) TryAcquire(n int64) bool { return m.free.TryAcquire(n) }
+
+// Release returns n bytes. The caller must have dropped the states that they covered.
+func (m *Memory) Release(n int64) {
+	if n > m.size/collectShare { // the next holder would allocate faster than the collector frees
+		debug.FreeOSMemory()
+	}
+	m.free.Release(n)
+}
 
 // MemoryBudget is the memory budget for the restores that a server performs for one request.
 type MemoryBudget interface {

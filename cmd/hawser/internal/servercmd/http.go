@@ -40,7 +40,7 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (
 	api, err := gateway.New(gateway.Config{
 		Endpoint: node.ClientAddr(), Dial: node.DialClient, Local: node.LocalCalls(), OpenStream: node.OpenStream, Hosts: hosts, Origins: origins,
 		Logger: cfg.Logger.With("component", "http"), Advice: conditionAdvice(), Traces: cfg.Traces, Cluster: node.Cluster, TestClock: node.TestClock(),
-		Leadership: node.Leadership, Certificate: node.Certificate, Memory: availableMemory(),
+		Leadership: node.Leadership, Certificate: node.Certificate, Memory: availableMemory(), LargeStates: node.LargeStates(),
 	})
 	if err != nil {
 		return nil, err
