@@ -73,6 +73,30 @@ func TestVotes_AbsentBuyer(t *testing.T) {
 	})
 }
 
+// Claim: a seller's steps continue while its only transaction waits for an absent buyer.
+func TestVotes_StepsBesideAnAbsentBuyer(t *testing.T) {
+	inEachMarket(t, func(t *testing.T, m *market) {
+		m.must(client.SaveJSON(t.Context(), m.c.Agent("bob/purse"), purse{Credits: 100}))
+		m.run(m.c, "shop", func(ctx context.Context, t *purseTurn) error {
+			if _, err := t.Message(ctx); err != nil {
+				return err
+			}
+			t.State.Credits += 1000
+			return nil
+		})
+		time.Sleep(time.Second)
+		paid := make(chan error, 1)
+		go func() { paid <- m.transact(client.Txn{Timeout: time.Minute}, map[string]int{"bob/purse": -7, shop: 7}) }()
+		time.Sleep(100 * time.Millisecond)
+		post(t, m.c, shop, "step")
+		time.Sleep(2 * time.Second)
+		m.wantCredits(shop, 1100)
+		m.open("bob")
+		m.must(nil, <-paid)
+		m.wantCredits(shop, 1107)
+	})
+}
+
 // Claim: a no that rests on a vote that never commits does not abort its transaction.
 func TestVotes_NoOnAVoidState(t *testing.T) {
 	inEachMarket(t, func(t *testing.T, m *market) {

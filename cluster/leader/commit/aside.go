@@ -31,6 +31,9 @@ func (s *scheduler) review(t *txn) {
 		} else if isAside && p.ask == nil && !p.hasAgreed && p.failures > 0 {
 			s.wake(p.line) // its pause may have ended
 		}
+		if s.holdsAgentInVain(p) {
+			s.wake(p.line)
+		}
 	}
 	s.proposeIfDue(t)
 }
@@ -74,8 +77,19 @@ func (s *scheduler) isLate(p *part, timeout time.Duration) bool {
 	return !p.isNext() && !hasGivenWay && !since.IsZero() && s.now.Sub(since) > timeout
 }
 
+// holdsAgentInVain reports whether p has a yes, which stops its agent's steps, in a transaction that has waited
+// for maxTimeout and still lacks a voter.
+func (s *scheduler) holdsAgentInVain(p *part) bool {
+	a := p.ask
+	if !p.isAside || a == nil || a.vote == nil || !a.vote.Yes || a.isProposed {
+		return false
+	}
+	isAbsent := func(q part) bool { return !q.isStored && !q.line.hasVoter() }
+	return s.now.Sub(p.txn.entered) >= maxTimeout && slices.ContainsFunc(p.txn.parts, isAbsent)
+}
+
 // giveWay withdraws the asks that keep another part from its ask. Those are the asks of younger transactions,
-// and the asks of parts that stand aside.
+// and the asks of parts that stand aside. It also withdraws a yes that only keeps its agent from its steps.
 func (s *scheduler) giveWay(l *line) {
 	var waiting *part
 	if at := slices.IndexFunc(l.parts, (*part).isWaiting); at >= 0 {
@@ -85,7 +99,7 @@ func (s *scheduler) giveWay(l *line) {
 		p := l.asks[at].part
 		isOvertaking := waiting != nil && waiting.txn.order < p.txn.order
 		isBlocking := p.isAside && (waiting != nil || slices.ContainsFunc(l.asks[at+1:], func(a *ask) bool { return !a.part.isAside }))
-		if isOvertaking || isBlocking {
+		if isOvertaking || isBlocking || s.holdsAgentInVain(p) {
 			s.void(l, at)
 			return
 		}

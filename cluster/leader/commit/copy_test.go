@@ -317,6 +317,7 @@ func (e *encoder) txn(t *txn) {
 	e.flags(t.storesVotes, t.request != nil, t.isDecided)
 	e.numbers(t.attempt, t.begunRev, uint64(len(t.proposals)))
 	e.time(t.notBefore)
+	e.time(t.entered)
 	if t.request != nil {
 		e.time(t.recordAt)
 	}

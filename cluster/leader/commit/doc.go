@@ -27,7 +27,8 @@
 //   - An agent is asked for its next transaction as soon as the previous one is likely to commit. Commands are
 //     proposed in the order of each chain, without waiting for their predecessors.
 //   - A transaction that waits for an absent or late participant stands aside in its other lines. An agent keeps
-//     a vote for longer if that vote has taken long, so that two slow agents meet.
+//     a vote for longer if that vote has taken long, so that two slow agents meet. After a second, no agent keeps
+//     a vote that waits for an absent participant, so that its steps continue.
 //   - If a vote is dropped, the later votes of its chain are void, and are asked again.
 //
 // The votes of a manual transaction, and votes that do not fit into one command, are stored one by one. They

@@ -86,6 +86,21 @@ func TestScheduler_AbsentBuyer(t *testing.T) {
 	w.wantDecisions(t, "ccc")
 }
 
+// Claim: a seller is released from its yes while the buyer is absent, and votes again when the buyer returns.
+func TestScheduler_AbsentBuyerOfAnIdleSeller(t *testing.T) {
+	w := newWorld(newShape("ox", "ba", 2), nil)
+	w.runFor(t, maxTimeout+tickInterval, doStore)
+	for agent, l := range w.leader.lines {
+		if len(l.asks) > 0 {
+			t.Errorf("%s still has an open vote", agent)
+		}
+	}
+	w.wantDecisions(t, "-")
+	w.do(action{faultOwner, 1})
+	w.runExcept(t)
+	w.wantDecisions(t, "c")
+}
+
 // Claim: a slow buyer delays its seller's other transactions only until it is late, and then still pays.
 func TestScheduler_SlowBuyer(t *testing.T) {
 	w := newWorld(newShape("ooo", "ba ca ca", 2), nil)

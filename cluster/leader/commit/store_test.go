@@ -196,6 +196,16 @@ func (m *modelStore) apply(now int64, command fsm.Command) fsm.Result {
 	return m.result
 }
 
+// expireAll aborts the overdue transactions among those that the events abort. After a timeout, the real machine
+// also aborts the next transactions of an overloaded agent.
+func (m *modelStore) expireAll(events []hawser.Event) {
+	for _, e := range events {
+		if e.Kind == hawser.EventTxnAborted {
+			m.step(&m.txns[txnIndex(e.Txn)], rules.Expire{})
+		}
+	}
+}
+
 func (m *modelStore) emit(kind hawser.EventKind, agent hawser.AgentID, txn string) {
 	m.result.Events = append(m.result.Events, hawser.Event{Kind: kind, Name: agent, Txn: txn})
 }

@@ -20,8 +20,9 @@ const recordDelay = 200 * time.Millisecond
 // txn is a transaction that is undecided, or that lacks an acknowledgement.
 type txn struct {
 	attemptKey
-	// order is the transaction's place in every line.
-	order uint64
+	// order is the transaction's place in every line, which it has got at the time entered.
+	order   uint64
+	entered time.Time
 	// deadline is cluster time in Unix nanoseconds.
 	deadline int64
 	parts    []part
@@ -158,6 +159,7 @@ func (s *scheduler) begin(b *twophase.BeginTxn) *txn {
 func (s *scheduler) enter(t *txn, agent func(int) hawser.AgentID) {
 	s.lastOrder++
 	t.order = s.lastOrder
+	t.entered = s.now
 	s.txns = append(s.txns, t)
 	for i := range t.parts {
 		l := s.lineOf(agent(i))

@@ -251,6 +251,7 @@ func (w *world) apply(c fsm.Command) {
 	if w.machine != nil {
 		want := res
 		res = w.machine.apply(w.now, c)
+		w.model.expireAll(res.Events)
 		w.compareStores(c, &res, &want)
 	}
 	w.unseen = append(slices.Clip(w.unseen), fsm.Applied{Commands: []fsm.Command{c}, Results: []fsm.Result{res}})
