@@ -38,13 +38,13 @@ func (x Index) quarantineDelay(a *table.Agent) (delay time.Duration, isQuarantin
 // otherwise nil.
 func (x Index) quarantineOf(agent hawser.AgentID) (head *table.VersionRecord, err error) {
 	id := hawser.AgentID{Namespace: agent.Namespace, Name: layout.RecordName(agent.Name)}
-	record, err := x.Agent(id)
-	if err != nil || record.Live == 0 {
+	live, err := x.Live(id)
+	if err != nil || live == 0 {
 		return nil, err
 	}
-	head, err = x.Record(id, record.Live)
+	head, err = x.Record(id, live)
 	if err != nil || head == nil {
-		return nil, table.DamagedOr(err, "record", id, record.Live)
+		return nil, table.DamagedOr(err, "record", id, live)
 	}
 	if !layout.IsQuarantine(head.Labels) {
 		head = nil

@@ -161,19 +161,11 @@ func (a *AgentRecord) Removable(before int64) bool {
 // Agent returns an agent, including pending changes. An agent that does not exist starts with the
 // version number and epoch in its namespace's [FloorRecord].
 func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
-	a, ok := tx.agents[id]
-	if !ok {
-		var err error
-		if a, err = tx.readAgent(id); err != nil {
-			return nil, err
-		}
-		if tx.agents == nil {
-			tx.agents = make(map[hawser.AgentID]*Agent)
-		}
-		tx.agents[id] = a
-		tx.order = append(tx.order, a)
+	a, err := tx.loadAgent(id)
+	if err != nil {
+		return nil, err
 	}
-	if a.wasLive || a.wasTomb || a.Changed {
+	if a.hasRecord() {
 		tx.batch.changes.addOwner(a)
 		return a, nil
 	}
@@ -182,19 +174,51 @@ func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 	return a, err
 }
 
+// Live returns the number of an agent's newest version, or 0. For an agent that does not exist, it is
+// cheaper than [Tx.Agent].
+func (tx *Tx) Live(id hawser.AgentID) (uint64, error) {
+	a, err := tx.loadAgent(id)
+	if err != nil || !a.hasRecord() {
+		return 0, err
+	}
+	tx.batch.changes.addOwner(a)
+	return a.Live, nil
+}
+
+// hasRecord reports whether a has a stored or pending record.
+func (a *Agent) hasRecord() bool { return a.wasLive || a.wasTomb || a.Changed }
+
+// loadAgent returns the batch's copy of an agent.
+func (tx *Tx) loadAgent(id hawser.AgentID) (*Agent, error) {
+	if a, ok := tx.agents[id]; ok {
+		return a, nil
+	}
+	a, err := tx.readAgent(id)
+	if err != nil {
+		return nil, err
+	}
+	if tx.agents == nil {
+		tx.agents = make(map[hawser.AgentID]*Agent)
+	}
+	tx.agents[id] = a
+	tx.order = append(tx.order, a)
+	return a, nil
+}
+
 // readAgent returns an agent as it was before the batch.
 func (tx *Tx) readAgent(id hawser.AgentID) (*Agent, error) {
 	a := tx.cache.newAgent()
 	a.ID = id
 	tx.Key = AgentKey(tx.Key[:0], PrefixAgent, id)
-	if kept := tx.cache.agents.get(tx.Key); kept != nil {
+	switch kept := tx.cache.agents.get(tx.Key); {
+	case len(kept) > 0:
 		f := Decoder(kept)
 		a.fields(&f)
 		if f.End() != nil {
 			return nil, DamagedKey("memory", id, 0)
 		}
 		a.wasLive, a.wasTomb = a.Live != 0, a.Live == 0
-	} else {
+	case kept == nil:
 		rec, family, err := ReadAgent(tx.Source, &tx.Key, id)
 		if err != nil {
 			return nil, err
@@ -263,7 +287,7 @@ func (tx *Tx) MarkGarbage(id hawser.AgentID, is bool) {
 
 // IsTombstone reports whether a is a tombstone: it has no live version, but has a stored or pending
 // record. An agent that never existed is not a tombstone.
-func (a *Agent) IsTombstone() bool { return a.Live == 0 && (a.wasTomb || a.wasLive || a.Changed) }
+func (a *Agent) IsTombstone() bool { return a.Live == 0 && a.hasRecord() }
 
 // DropAgent removes an agent's record, but not its versions. It raises the namespace's
 // [FloorRecord], so that new agents start with higher version numbers and epochs than the removed

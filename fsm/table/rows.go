@@ -199,7 +199,7 @@ const (
 // also updates the cache.
 type RowCache struct {
 	// agents caches the rows of agents. The cache key is the agent's storage key with the prefix
-	// [PrefixAgent].
+	// [PrefixAgent]. An empty value marks an agent that does not exist, as is usual for a recovery record.
 	agents pageCache
 	// free holds the Agent values of the last batch, which the next batch reuses.
 	free []*Agent
@@ -262,11 +262,11 @@ func (r *RowCache) newAgent() *Agent {
 	return a
 }
 
-// cacheAgent caches a, or evicts it if it is not stored.
+// cacheAgent caches a, or its absence.
 func (tx *Tx) cacheAgent(a *Agent) {
 	tx.Key = AgentKey(tx.Key[:0], PrefixAgent, a.ID)
 	if !a.wasLive && !a.wasTomb {
-		tx.cache.agents.set(tx.Key, nil)
+		tx.cache.agents.set(tx.Key, []byte{})
 		return
 	}
 	f := codec.Encoder(tx.Value[:0])
