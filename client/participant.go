@@ -509,7 +509,7 @@ func (a *Agent) warnOfFailure(callback, txn string, failures int, err error) {
 	if failures&(failures-1) != 0 {
 		return
 	}
-	a.client.cfg.Logger.Warn("participant failed and will be retried; the agent's transactions are blocked until it succeeds",
+	a.client.cfg.Logger.Warn("participant failed and will be retried; its transaction waits until it succeeds",
 		"agent", a.id.String(), "txn", txn, "callback", callback, "failures", failures, "error", err)
 }
 

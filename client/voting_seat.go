@@ -78,6 +78,8 @@ func (runnerLink) Vote(ctx context.Context, leave <-chan struct{}, c *Claim, own
 	})
 	defer h.locked(t.removeLocked) // the claim may end before the seat runs
 	return c.Do(ctx, func(ctx context.Context) error {
+		ctx, endBinding := stepping.Outside(ctx) // a callback is no part of a step, even if a step has started the voter
+		defer endBinding()
 		err := t.run(ctx, leave)
 		if lost := c.Err(); lost != nil {
 			return lost
@@ -125,8 +127,6 @@ func (t *seat) interruptLocked(e seatEvent) {
 // ends when it is idle.
 func (t *seat) run(ctx context.Context, leave <-chan struct{}) error {
 	defer t.hub.locked(t.removeLocked)
-	ctx, endBinding := stepping.Outside(ctx) // a callback is no part of a step, even if a step has started the voter
-	defer endBinding()
 	ctx = context.WithValue(ctx, agentKey{}, t.agent.id)
 	for {
 		select {
@@ -160,7 +160,8 @@ func (t *seat) takeEvents(ctx context.Context) (isIdle bool, err error) {
 	var events []seatEvent
 	t.hub.locked(func() {
 		events, t.events = t.events, nil
-		if isIdle = t.owner == nil && len(events)+len(t.asks)+len(t.votes) == 0; isIdle {
+		isIdle = t.owner == nil && len(events)+len(t.asks)+len(t.votes) == 0
+		if isIdle {
 			t.removeLocked()
 		}
 	})

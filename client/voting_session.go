@@ -187,7 +187,8 @@ func (s *votingSession) sendLocked(m *hawserv1.VoterMessage, isUrgent bool) {
 	if m.GetBallot() != nil {
 		s.unanswered--
 	}
-	if s.isUrgent = s.isUrgent || isUrgent; s.isUrgent {
+	s.isUrgent = s.isUrgent || isUrgent
+	if s.isUrgent {
 		select {
 		case s.wake <- struct{}{}:
 		default:
@@ -277,7 +278,10 @@ func (h *votingHub) newRequest(ctx context.Context, s *votingSession, sequence u
 	if sequence > 1 {
 		cl.workTime = min(votingWait, cfg.RequestTimeout/2)
 	}
-	req := &hawserv1.ExchangeVotesRequest{Namespace: cfg.Namespace, Session: s.id[:], Sequence: sequence, Wait: durationpb.New(cl.workTime), Instance: cfg.Instance}
+	req := &hawserv1.ExchangeVotesRequest{
+		Namespace: cfg.Namespace, Instance: cfg.Instance,
+		Session: s.id[:], Sequence: sequence, Wait: durationpb.New(cl.workTime),
+	}
 	h.locked(func() {
 		req.Messages, cl.bytes = s.takeLocked()
 		s.unanswered = 0

@@ -39,6 +39,8 @@ func (runnerLink) VoteFor(ctx context.Context, leave <-chan struct{}, c *Client,
 	defer leaveHub()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
+	ctx, endBinding := stepping.Outside(ctx) // as in Vote; the goroutines of the seats are new, so the context is enough
+	defer endBinding()
 	var seats sync.WaitGroup
 	defer seats.Wait()
 	w := &votingWorker{prefix: strings.TrimSuffix(prefix, "/"), voter: voter, onReady: onReady, end: end}

@@ -4,6 +4,7 @@
 package commit
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -105,7 +106,8 @@ func (t *term) keepTime(ctx context.Context) {
 		tick = nil
 		_ = t.update(func() {
 			t.tick()
-			if t.isTicking = len(t.txns) > 0; t.isTicking {
+			t.isTicking = len(t.txns) > 0
+			if t.isTicking {
 				tick = time.After(tickInterval)
 			}
 		})
@@ -233,11 +235,8 @@ func (c *Coordinator) Begin(ctx context.Context, request twophase.BeginTxn, subm
 		case <-ctx.Done():
 			return fsm.Result{}, &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: "transaction", Msg: "the call ended before the decision", Err: ctx.Err()}
 		}
-		if isAnswer && o.err == nil {
-			return o.result, o.result.Err
-		}
 		if isAnswer {
-			return fsm.Result{}, o.err
+			return o.result, cmp.Or(o.err, o.result.Err)
 		}
 	}
 }

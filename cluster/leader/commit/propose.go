@@ -188,7 +188,8 @@ func (s *scheduler) takeProposal(command fsm.Command, isMatch func(proposal) boo
 		return nil, proposal{}
 	}
 	p := t.proposals[at]
-	if t.proposals = slices.Delete(t.proposals, at, at+1); len(t.proposals) == 0 {
+	t.proposals = slices.Delete(t.proposals, at, at+1)
+	if len(t.proposals) == 0 {
 		delete(s.proposing, key)
 	}
 	return t, p
@@ -218,7 +219,8 @@ func (s *scheduler) takeResult(command fsm.Command, res *fsm.Result) {
 	}
 	isCounted := res.Err == nil && !res.Repeated
 	for _, a := range p.asks {
-		if a.isCounted = isCounted; !isCounted {
+		a.isCounted = isCounted
+		if !isCounted {
 			s.drop(a)
 		}
 	}
