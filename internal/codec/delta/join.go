@@ -13,6 +13,8 @@ const (
 	partSize     = 1 << 10 // a joined delta may have one more part for every partSize bytes of the target
 )
 
+func maxParts(size int64) int { return baseMaxParts + int(size/partSize) }
+
 // Join combines a sequence of deltas into one, without building the intermediate states. base is
 // the size of the first delta's base. The literals of the result are uncompressed, so readers need
 // no zstd. Join returns false if the deltas insert more bytes than the target has, or split it into
@@ -34,7 +36,7 @@ func Join(base int64, deltas [][]byte, limit int64) ([]byte, bool, error) {
 			return nil, false, err
 		}
 		var ok bool
-		if joined, ok = joined.after(h, literals); !ok {
+		if joined, ok = joined.after(h, literals, maxParts(h.Size)); !ok {
 			return nil, false, nil
 		}
 	}
@@ -55,10 +57,9 @@ type part struct {
 }
 
 // after returns the list of parts that describes the state after applying delta h to the state that
-// p describes. It returns false if that list would be too long.
-func (p parts) after(h header, literals []byte) (parts, bool) {
+// p describes. It returns false if that list would have more than limit parts.
+func (p parts) after(h header, literals []byte, limit int) (parts, bool) {
 	next := parts{list: make([]part, 0, len(p.list)+8)}
-	maxParts := baseMaxParts + int(h.Size/partSize)
 	for ops := newOpReader(h); ; {
 		o, ok := ops.read()
 		if !ok {
@@ -75,7 +76,7 @@ func (p parts) after(h header, literals []byte) (parts, bool) {
 			} else {
 				next.copy(old.from+skip, n)
 			}
-			if from += n; len(next.list) > maxParts {
+			if from += n; len(next.list) > limit {
 				return parts{}, false
 			}
 		}

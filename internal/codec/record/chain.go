@@ -55,55 +55,45 @@ func Materialise(chain []Content, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Alternate between two buffers. The first state may alias the keyframe's Data, which must not
-	// be overwritten.
-	var spare []byte
-	ours := chain[0].Encoding != Raw
+	// A raw keyframe's state aliases its Data, which must not be overwritten.
+	rebuilder := delta.NewRebuilder(state, chain[0].Encoding != Raw)
 	for i, c := range chain[1:] {
-		if c.Kind != Delta {
-			return nil, corrupt("unexpected %s within a chain", c.Kind)
-		}
-		if ours {
-			state, spare, err = c.ApplyOver(spare, state, limit)
-		} else {
-			state, err = c.applyTo(nil, state, limit)
+		ops, err := c.deltaBytes()
+		if err == nil {
+			err = rebuilder.Apply(ops, limit)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("delta %d of %d: %w", i+1, len(chain)-1, err)
 		}
-		ours = true
 	}
-	return state, nil
+	return rebuilder.State(), nil
 }
 
 // Apply applies the delta c to base and returns the new state, reusing spare if it is large enough.
 // It returns the same errors as [Materialise].
 func (c Content) Apply(spare, base []byte, limit int64) ([]byte, error) {
-	if c.Kind != Delta {
-		return nil, corrupt("unexpected %s within a chain", c.Kind)
+	ops, err := c.deltaBytes()
+	if err != nil {
+		return nil, err
 	}
-	return c.applyTo(spare, base, limit)
+	return delta.ApplyInto(spare, base, ops, limit)
 }
 
 // ApplyOver is like Apply, but may overwrite base. It also returns a buffer to pass as spare to the
 // next call. See [delta.ApplyOver].
 func (c Content) ApplyOver(spare, base []byte, limit int64) (state, unused []byte, err error) {
-	if c.Kind != Delta {
-		return nil, nil, corrupt("unexpected %s within a chain", c.Kind)
-	}
-	ops, err := c.Decode(math.MaxInt64) // decode without a size limit, because the argument limit applies to states and not to deltas
+	ops, err := c.deltaBytes()
 	if err != nil {
 		return nil, nil, err
 	}
 	return delta.ApplyOver(spare, base, ops, limit)
 }
 
-// applyTo is like Apply but does not check c.Kind.
-func (c Content) applyTo(spare, base []byte, limit int64) ([]byte, error) {
-	// The limit applies to states only. A delta may be slightly longer than its target.
-	ops, err := c.Decode(math.MaxInt64)
-	if err != nil {
-		return nil, err
+// deltaBytes returns the decoded delta, or an error if c is no delta.
+func (c Content) deltaBytes() ([]byte, error) {
+	if c.Kind != Delta {
+		return nil, corrupt("unexpected %s within a chain", c.Kind)
 	}
-	return delta.ApplyInto(spare, base, ops, limit)
+	// The callers' limits apply to states only. A delta may be slightly longer than its target.
+	return c.Decode(math.MaxInt64)
 }
