@@ -37,8 +37,8 @@ func hawserOperations() map[string]operation {
 		"load": h.withNewHandle(func(ctx context.Context, a *client.Agent, _ uint64) any {
 			return must(client.RestoreJSON[state](ctx, a))
 		}),
-		"load-old": h.withNewHandle(func(ctx context.Context, a *client.Agent, n uint64) any {
-			return must(client.RestoreJSON[state](ctx, a, client.AtVersion(n+1)))
+		"load-old": each(func(ctx context.Context, in input, n int) any {
+			return must(client.RestoreJSON[state](ctx, h.client.Agent(in.Agent), client.AtVersion(uint64(len(in.Edits)-n))))
 		}),
 		"diff": h.withNewHandle(func(ctx context.Context, a *client.Agent, n uint64) any {
 			return len(must(a.Diff(ctx, n+1, n+2)).Changes)

@@ -24,7 +24,7 @@ func postgresOperations(ctx context.Context) map[string]operation {
 		"update": each(func(ctx context.Context, in input, n int) any { return p.save(ctx, in)(n) }),
 		"load":   each(func(ctx context.Context, in input, _ int) any { return p.load(ctx, in.SQL["load"], in.Agent) }),
 		"load-old": each(func(ctx context.Context, in input, n int) any {
-			return p.load(ctx, in.SQL["load-version"], in.Agent, n+1)
+			return p.load(ctx, in.SQL["load-version"], in.Agent, len(in.Edits)-n)
 		}),
 		"diff":     each(p.diff),
 		"versions": each(func(ctx context.Context, in input, _ int) any { return p.count(ctx, in.SQL["versions"], in.Agent) }),

@@ -24,13 +24,13 @@ def hawser(*words: object, stdin: str = "") -> bytes:
 
 
 def described(*words: object) -> Any:
-    """Run a command with --json, and return its decoded output."""
-    return json.loads(hawser(*words[:2], "--json", *words[2:]))
+    """Run a command with --output=json, and return its decoded output."""
+    return json.loads(hawser(*words[:2], "--output=json", *words[2:]))
 
 
 def listed(*words: object) -> int:
     """Run a command that lists items, and return their number."""
-    return len(hawser(*words[:2], "--json", "--limit=0", *words[2:]).splitlines())
+    return len(described(*words, "--limit=0"))
 
 
 def of_agent(call: Callable[[str, int], object]) -> Operation:
@@ -45,6 +45,11 @@ def _save(given: Input) -> Call:
         apply(state, edit)
         file.write_text(json.dumps(state, separators=(",", ":"), ensure_ascii=False))
     return lambda number: len(hawser("state", "save", given["agent"], "-f", files[number]))
+
+
+def _load_old(given: Input) -> Call:
+    newest = len(given["edits"])
+    return lambda n: json.loads(hawser("state", "get", f"{given['agent']}@{newest - n}"))
 
 
 def _erase_tag(given: Input) -> Call:
@@ -65,7 +70,7 @@ def _effect(given: Input) -> Call:
 OPERATIONS: dict[str, Operation] = {
     "save": _save,
     "load": of_agent(lambda agent, _: json.loads(hawser("state", "get", agent))),
-    "load-old": of_agent(lambda agent, n: json.loads(hawser("state", "get", f"{agent}@{n + 1}"))),
+    "load-old": _load_old,
     "diff": of_agent(lambda a, n: len(described("state", "diff", a, n + 1, n + 2)["changes"])),
     "fork": of_agent(lambda agent, n: described("agent", "fork", agent, f"{agent}-{n}")),
     "rollback": of_agent(lambda agent, n: described("state", "rollback", agent, n + 1)),

@@ -177,7 +177,7 @@ def _first_question(given: Input) -> Call:
             turn.state["step"] = echo(turn, given, number)
             return hawserdb.Done
 
-        return db.run(given["agent"], step, start={})["step"]
+        return db.run(given["agent"], step, start={"step": -1})["step"]
 
     return call
 
@@ -208,6 +208,10 @@ def _save_all(given: Input) -> Call:
         db.save_all(states)
 
     return call
+
+
+def _load_old(given: Input) -> Call:
+    return lambda number: db.agent(given["agent"]).load(version=len(given["edits"]) - number)
 
 
 def _diff(given: Input) -> Call:
@@ -294,7 +298,7 @@ OPERATIONS: dict[str, Operation] = {
     "save-all": _save_all,
     "update": lambda given: lambda number: _save(given)(number),
     "load": with_new_handle(lambda agent, _: agent.load()),
-    "load-old": with_new_handle(lambda agent, number: agent.load(version=number + 1)),
+    "load-old": _load_old,
     "diff": _diff,
     "fork": with_new_handle(lambda agent, number: agent.fork(f"{agent.name}-{number}").name),
     "rollback": with_new_handle(lambda agent, number: agent.rollback(number + 1).number),

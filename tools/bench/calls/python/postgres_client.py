@@ -68,7 +68,7 @@ OPERATIONS: dict[str, Operation] = {
     "save": _save,
     "update": lambda given: lambda number: _save(given)(number),
     "load": lambda given: lambda _: load(given),
-    "load-old": lambda given: lambda number: load(given, number + 1),
+    "load-old": lambda given: lambda number: load(given, len(given["edits"]) - number),
     "diff": _diff,
     "versions": lambda given: lambda _: len(execute(given, "versions", given["agent"])),
     "list": lambda given: lambda _: len(execute(given, "list", given["prefix"])),

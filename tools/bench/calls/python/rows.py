@@ -96,7 +96,9 @@ def customers(case: Case) -> None:
     """Create ``size`` agents for each call, with a tag for that call."""
     prefix, calls = case.input["prefix"], range(len(case.input["edits"]))
     agents = range(case.input["size"])
-    case.store.create({f"{prefix}/{call}/{n}": f"{prefix}-{call}" for call in calls for n in agents})
+    case.store.create(
+        {f"{prefix}/{call}/{n}": f"{prefix}-{call}" for call in calls for n in agents}
+    )
 
 
 def edited(case: Case, last: int, _: object) -> tuple[object, object]:
@@ -144,6 +146,11 @@ def erased(case: Case, last: int, _: object) -> tuple[object, object]:
     return sorted(calls), [call for call in later for _ in range(case.input["size"])]
 
 
+def earlier_state(case: Case, last: int) -> Json:
+    """Return the state that a call reads if each call goes back one version."""
+    return case.state_after(len(case.input["edits"]) - last - 1)
+
+
 def returns(expected: Callable[[Case, int], object]) -> Check:
     """Return a check of the last call's result."""
     return lambda case, last, result: (result, expected(case, last))
@@ -187,7 +194,7 @@ everywhere = vary(FLOOR, sizes=STATE_SIZES, shape=shapes.chat)
 save = vary(everywhere, has_postgres=True)
 step = vary(save, operation="step", interfaces=LANGUAGES)
 serve = vary(step, operation="turn", check=consumed, worker="work", served=True)
-old_version = vary(save, fixture=history, calls=5)
+old_version = vary(save, fixture=history, calls=12)
 receive = Row("receive", INBOX_SIZES, returns_task, backlog, calls=100)
 question = vary(receive, operation="question", worker="answer", calls=30)
 transfer = Row(
@@ -220,7 +227,7 @@ ROWS = {
     "save-all": Row("save-all", ACCOUNT_SIZES, both_edited, two_agents, shapes.counter),
     "update": vary(save, operation="update", interfaces=LANGUAGES),
     "load": vary(save, operation="load", check=returns(lambda case, _: case.first_state)),
-    "load-old": vary(old_version, operation="load-old", check=returns(Case.state_after)),
+    "load-old": vary(old_version, operation="load-old", check=returns(earlier_state)),
     # Each edit changes the step, and adds a message.
     "diff": vary(old_version, operation="diff", check=returns(lambda *_: 2)),
     "fork": vary(everywhere, operation="fork", check=forked),

@@ -4,7 +4,14 @@
 // The calls through Hawser's TypeScript package. ../README.md describes each operation.
 
 import assert from "node:assert/strict";
-import { type Agent, done, Hawser, type ServeTurn, type Turn, type TxnRequest } from "../../../../sdk/typescript/dist/src/index.js";
+import {
+  type Agent,
+  done,
+  Hawser,
+  type ServeTurn,
+  type Turn,
+  type TxnRequest,
+} from "../../../../sdk/typescript/dist/src/index.js";
 import { apply, type Call, type Edit, type Input, type Operation, obey, present, type State } from "./protocol.ts";
 
 type AnyTurn = Turn<State> | ServeTurn<State>;
@@ -126,7 +133,7 @@ await obey({
   },
   update: (given) => async (number) => (await saving(given))(number),
   load: withNewHandle((agent) => agent.load()),
-  "load-old": withNewHandle((agent, number) => agent.load({ version: number + 1 })),
+  "load-old": (given) => (number) => db.agent(given.agent).load({ version: given.edits.length - number }),
   diff: withNewHandle(async (agent, number) => (await agent.diff(number + 1, number + 2)).changes.length),
   fork: withNewHandle(async (agent, number) => (await agent.fork(`${agent.name}-${number}`)).name),
   rollback: withNewHandle((agent, number) => agent.rollback(number + 1)),

@@ -44,7 +44,7 @@ await obey({
   save: saving,
   update: (given) => async (number) => (await saving(given))(number),
   load: (given) => () => load(given),
-  "load-old": (given) => (number) => load(given, number + 1),
+  "load-old": (given) => (number) => load(given, given.edits.length - number),
   diff: (given) => async (number) => {
     const old = await load(given, number + 1);
     const current = await load(given, number + 2);
