@@ -39,13 +39,20 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 		return err
 	}
 	held, err := countKnownContents(view, version, path, r.GetBase())
-	if err == nil && held == 0 { // otherwise a large chain would be read for the multiplexed call, and again for the direct call
-		err = mux.CheckResponseSize(stream.Context(), path.Chain.Keyframe+path.Chain.DeltaBytes)
-	}
 	if err != nil {
 		return err
 	}
 	first := &hawserv1.RestoreResponse{}
+	if held == 0 {
+		if bridge := s.bridge(stream.Context(), view, r, version, path); bridge != nil {
+			first.Deltas, held = []*hawserv1.Payload{bridge}, len(path.Places)
+		}
+	}
+	if held == 0 { // otherwise a large chain would be read for the multiplexed call, and again for the direct call
+		if err := mux.CheckResponseSize(stream.Context(), path.Chain.Keyframe+path.Chain.DeltaBytes); err != nil {
+			return err
+		}
+	}
 	if r.GetMessages() && r.GetVersion() == 0 {
 		in, err := view.Inboxes().List(agent, 0, inboxPage, inboxBytes)
 		if err != nil {

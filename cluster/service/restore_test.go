@@ -108,6 +108,42 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 	}
 }
 
+// Claim: a caller that is a few versions behind the head gets one delta, although a full chain has forced a
+// keyframe. The node does not compare states that a writer has saved whole.
+func TestRestore_BridgesAKeyframe(t *testing.T) {
+	s, _ := start(t)
+	states := grow(t, s, "a", record.MaxChain, 300)
+	agent := &hawserv1.Agent{Name: "a"}
+	saveWhole := func() {
+		states = append(states, slices.Concat(states[len(states)-1], []byte("more")))
+		if _, err := s.Save(t.Context(), saveOf("a", states[len(states)-1], uint64(len(states)-1))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	isBridged := func(base *hawserv1.Base) bool {
+		got, err := restore(t.Context(), s, &hawserv1.RestoreRequest{Agent: agent, Base: base})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(rebuilt(t, got, states[base.GetNumber()-1]), states[len(states)-1]) {
+			t.Errorf("after version %d: got another state", base.GetNumber())
+		}
+		return got[0].GetKeyframe() == nil
+	}
+	saveWhole()
+	const behind = record.MaxChain - 2
+	if !isBridged(baseOf(behind, states[behind-1])) {
+		t.Error("got the keyframe of a full chain, want a delta")
+	}
+	if isBridged(baseOf(behind, states[0])) {
+		t.Error("got a delta against a base with another hash")
+	}
+	saveWhole()
+	if isBridged(baseOf(record.MaxChain+1, states[record.MaxChain])) {
+		t.Error("got a delta between two whole saves")
+	}
+}
+
 // maxRestoreMessage is an upper bound on the size of a restore message.
 const maxRestoreMessage = restoreMessageBytes + 64<<10
 

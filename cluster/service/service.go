@@ -154,10 +154,10 @@ type Service struct {
 	streamPacer streams.Pacer
 	// These channels are semaphores for expensive calls:
 	//   - uploads limits multi-part saves, and slowUploads limits those with slow senders.
-	//   - unpacking limits the decompression of large states.
+	//   - unpacking limits the decompression of large states, and bridging the deltas across keyframes.
 	//   - verifying, impacts, exporting and importing limit Verify, Impact, Export and Import
 	//     calls.
-	uploads, slowUploads, unpacking, verifying, impacts, exporting, importing chan struct{}
+	uploads, slowUploads, unpacking, bridging, verifying, impacts, exporting, importing chan struct{}
 	// choosing is a lock that is held while a ClaimAny call chooses and claims agents. It guards
 	// the field free.
 	choosing chan struct{}
@@ -169,6 +169,7 @@ type Service struct {
 func New(waiting func() (hawser.Reason, string)) *Service {
 	return &Service{
 		waiting: waiting, uploads: make(chan struct{}, maxUploads), slowUploads: make(chan struct{}, maxUploads),
+		bridging:  make(chan struct{}, maxBridges),
 		unpacking: make(chan struct{}, maxDecompressions), verifying: make(chan struct{}, maxVerifying), impacts: make(chan struct{}, maxImpacts),
 		exporting: make(chan struct{}, maxExports), importing: make(chan struct{}, 1),
 		choosing: make(chan struct{}, 1), free: &freeAgents{},
