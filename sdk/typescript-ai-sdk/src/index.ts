@@ -9,7 +9,7 @@
 
 import { convertToModelMessages, isToolUIPart, type ToolSet, type UIMessage, validateUIMessages } from "ai";
 import { type Agent, Hawser, hasCode, type ServeOptions, type ServeTurn } from "hawserdb";
-import { invalid, optionsOf, segmentOf, streamPosition, textOfSegment } from "hawserdb/adapter";
+import { invalid, optionsOf, receivePage, segmentOf, streamPosition, textOfSegment } from "hawserdb/adapter";
 import { type Approval, answerId, type Command, emptyState, type Input, type MessageInput, plain, type State } from "./format.js";
 import { markOmitted } from "./omitted.js";
 import { type Queued, respondWith } from "./reader.js";
@@ -137,9 +137,12 @@ export class HawserChats {
       const state = loaded instanceof Uint8Array ? emptyState() : plain(loaded); // zero bytes until the first save
       const queued: Queued[] = [];
       if (agent.head === 0) return { ...state, agent, queued };
-      for (let message = await agent.receive({ timeout: 0 }); message; message = await agent.receive({ timeout: 0 })) {
-        const command = plain(message.json<Command>());
-        if (command.type !== "stop") queued.push({ ...command, number: message.number });
+      const nextPage = () => receivePage(agent, { timeout: 0 });
+      for (let page = await nextPage(); page.length > 0; page = await nextPage()) {
+        for (const message of page) {
+          const command = plain(message.json<Command>());
+          if (command.type !== "stop") queued.push({ ...command, number: message.number });
+        }
       }
       if (queued[0]?.type === "message" && replacesAnswer(state, queued[0])) {
         removeAnswer(state);

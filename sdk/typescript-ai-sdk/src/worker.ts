@@ -5,7 +5,7 @@
 
 import { APICallError, type TextStreamPart, type ToolSet, toUIMessageChunk, type UIMessage, type UIMessageChunk } from "ai";
 import type { Agent, EffectOptions, Recorded, ServeTurn } from "hawserdb";
-import { isTransient, scrub, sleep } from "hawserdb/adapter";
+import { isTransient, receivePage, scrub, sleep } from "hawserdb/adapter";
 import { ApprovedCalls, type BegunCall } from "./approved.js";
 import { savedSteps } from "./calls.js";
 import { type Command, noSpaceId, type OpenRequest, plain, type State, toJson } from "./format.js";
@@ -140,9 +140,9 @@ class Attempt<TOOLS extends ToolSet> {
 
   async #findStop(timeout: number, signal: AbortSignal): Promise<void> {
     while (!this.#isStopped) {
-      const message = await this.#chat.inbox.receive({ timeout, signal });
-      if (!message) return;
-      this.#isStopped = message.json<Command>().type === "stop";
+      const page = await receivePage(this.#chat.inbox, { timeout, signal });
+      if (page.length === 0) return;
+      this.#isStopped = page.some((message) => message.json<Command>().type === "stop");
     }
     if (this.#approved.pending.size === 0) this.#abort.abort();
   }

@@ -24,6 +24,7 @@ export {
   patiently,
   Recent,
   Remembered,
+  receivePage,
   savable,
   segmentOf,
   streamPosition,

@@ -8,12 +8,13 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { after, before, type TestContext, test } from "node:test";
-import { voteCache } from "../src/agents/served-votes.js";
+import { after, before, test } from "node:test";
+import { keptLimits } from "../src/agents/kept-states.js";
 import { votingTimes } from "../src/agents/voting-session.js";
 import { Hawser, HawserError, hasCode, type RunOptions, type ServeOptions, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { longTtl, useLongLeases } from "./leases.js";
+import { override } from "./override.js";
 import { type Relay, relayTo, until } from "./relay.js";
 import { long, runners } from "./wallets.js";
 
@@ -31,12 +32,6 @@ const start: Books = { credits: 100, steps: 0, text: "" };
 function prepare(books: Books, request: TxnRequest): void {
   books.credits += request.json<number>();
   if (books.credits < 0) throw new VoteNo("no funds");
-}
-
-function override<T extends object>(t: TestContext, settings: T, values: Partial<T>): void {
-  const before = { ...settings };
-  Object.assign(settings, values);
-  t.after(() => Object.assign(settings, before));
 }
 
 async function accounts(prefix: string, count: number, state: object = start, db: Hawser = hawser): Promise<string[]> {
@@ -258,7 +253,7 @@ test("a worker votes without a claim, and loads only the states that it has not 
   assert.equal(await loadsFor(a, a, b, a), 2);
   await hawser.agent(a).save({ ...start, credits: 0 }, { overwrite: true }); // a claim would have fenced this save
   assert.equal(await loadsFor(a, b), 1);
-  override(t, voteCache, { maxBytes: 0 });
+  override(t, keptLimits, { maxBytes: 0 });
   await loadsFor(a);
   assert.equal(await loadsFor(b), 1);
   assert.deepEqual(await creditsOf([a, b]), [2, 103]);

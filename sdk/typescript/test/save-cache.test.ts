@@ -5,14 +5,15 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { after, before, type TestContext, test } from "node:test";
+import { after, before, test } from "node:test";
 import { apply, deltaType } from "../src/codec/delta.js";
 import { limits } from "../src/codec/layout.js";
 import { cacheLimits, SaveCache } from "../src/codec/save-cache.js";
 import { decode, encode } from "../src/codec/state.js";
 import { done, Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
-import { Random } from "./random.js";
+import { Mutator, objectsOf } from "./mutator.js";
+import { override } from "./override.js";
 import { relayTo } from "./relay.js";
 
 let hawser: Server;
@@ -20,82 +21,6 @@ before(async () => {
   hawser = await startServer();
 });
 after(() => hawser.stop());
-
-type Container = Record<string, unknown> | unknown[];
-
-/** Replaces some limits until the end of a test. */
-function override<T extends object>(t: TestContext, target: T, values: Partial<T>): void {
-  const old = { ...target };
-  Object.assign(target, values);
-  t.after(() => Object.assign(target, old));
-}
-
-/** A value whose JSON depends on the key under which it is stored, and on a private field. */
-class Counter {
-  #count = 0;
-  increment() {
-    this.#count++;
-  }
-  toJSON(key: string) {
-    return `${key}: ${this.#count}`;
-  }
-}
-
-/** Returns the objects in a value. A shared object is listed once for each place. */
-function objectsOf(value: unknown): object[] {
-  return typeof value === "object" && value !== null ? [value, ...Object.values(value).flatMap(objectsOf)] : [];
-}
-
-/** Generates states and changes from a seed. */
-class Mutator extends Random {
-  key(): string {
-    return this.choose([`k${this.below(30)}`, `k${this.below(30)}`, `${this.below(9)}`, "é"]);
-  }
-
-  value(depth = 1): unknown {
-    const kind = this.below(depth < 3 ? 40 : 25);
-    if (kind === 0) return this.choose([new Date(0), new Counter()]);
-    if (kind < 18) return this.choose([0, -0, 1, "1", 1n, 2n ** 70n, true, false, null, "", 'é"\n→']);
-    if (kind < 25) return "x".repeat(this.below(120));
-    const items = Array.from({ length: this.below(6) }, () => this.value(depth + 1));
-    return kind < 32 ? items : Object.fromEntries(items.map((item) => [this.key(), item]));
-  }
-
-  state(): unknown {
-    const messages = Array.from({ length: 40 }, () => this.value());
-    const files = Object.fromEntries(Array.from({ length: 20 }, (_, n) => [n ? `f${n}` : "__proto__", this.value()]));
-    return this.below(4) > 0 ? { step: 0, messages, agent: { files, text: "x".repeat(300) } } : messages;
-  }
-
-  /** Makes one random change in place. */
-  change(state: unknown): void {
-    const objects = objectsOf(state);
-    const largest = [...objects].sort((a, b) => Object.keys(b).length - Object.keys(a).length).slice(0, 3);
-    const target = this.choose(this.below(2) ? objects : largest);
-    const shared = objectsOf(this.choose(objects));
-    const value = this.below(7) === 0 && shared.length < 10 && !shared.includes(target) ? shared[0] : this.value();
-    if (target instanceof Date) target.setTime(target.getTime() + 1);
-    else if (target instanceof Counter) target.increment();
-    else this.#changeContainer(target as Container, value);
-  }
-
-  #changeContainer(target: Container, value: unknown): void {
-    const action = this.below(5);
-    if (Array.isArray(target)) {
-      const index = this.below(target.length);
-      if (action < 2) target.push(value);
-      else if (action === 2) target[index] = value;
-      else if (action === 3) target.splice(index, 1 + this.below(3));
-      else target.splice(this.below(target.length), 0, ...target.splice(index, 1));
-      return;
-    }
-    const key = (action >= 2 && this.choose(Object.keys(target).filter((name) => name !== "__proto__"))) || this.key();
-    const old = target[key];
-    if (action < 3) target[key] = action === 0 && this.below(3) === 0 ? undefined : value;
-    else delete target[key];
-    if (action === 4) target[key] = old; // re-adding the deleted key changes only the order of the keys
-  }
-}
 
 function errorOf(call: () => unknown): string {
   try {
@@ -122,12 +47,12 @@ for (const isRun of [false, true]) {
         if (list) {
           list.push(random.choose([Number.NaN, "\ud800", undefined, new Map(), new Date(Number.NaN), list]));
           assert.equal(
-            errorOf(() => cache.encode(state)),
+            errorOf(() => cache.encodeForSave(state)),
             errorOf(() => encode(state)),
           );
           list.pop();
         }
-        const encoded = cache.encode(state);
+        const encoded = cache.encodeForSave(state);
         const { data } = encoded;
         assert.deepEqual(encoded, encode(state));
         assert.deepEqual(Buffer.from(await cache.sha256(data)), createHash("sha256").update(data).digest());
@@ -142,7 +67,9 @@ for (const isRun of [false, true]) {
         if (!isRun) continue;
         if (random.below(10) === 0) random.change(state); // a change after the save must not reach the next step
         if (random.below(10) === 0) Object.freeze(random.choose(objectsOf(state)));
-        state = cache.decode(encoded);
+        const earlier = new Set(objectsOf(state));
+        state = cache.decode(data, encoded.type);
+        assert.ok(!objectsOf(state).some((object) => earlier.has(object)));
         assert.deepEqual(state, decode(data, encoded.type));
         assert.deepEqual(encode(state), encoded);
         assert.equal(new Set(objectsOf(state).filter(Object.isExtensible)).size, objectsOf(state).length);
@@ -166,6 +93,7 @@ test("a save encodes and sends only the changes", async (t) => {
     [() => history.push({ n: 0, text: "new", tags: [] }), 200],
     [() => history[500]?.tags.fill(2), 2 * limits.blockSize],
     [() => history.splice(100, 300), 3 * limits.blockSize],
+    [() => history.splice(0, history.length, ...structuredClone(history).slice(1)), 2 * limits.blockSize],
   ];
   for (const [edit, maxBytes] of edits) {
     edit();
@@ -195,10 +123,30 @@ test("a run parses only the changes", async (t) => {
   assert.equal((await hawser.run("parses", step, { start })).messages.length, 106);
 });
 
+test("a save notices a value that has the members of the old one, and another JSON", (t) => {
+  override(t, limits, { minSize: 1 });
+  const { rawJSON } = JSON as { rawJSON?: (text: string) => object };
+  const outcome = (call: () => unknown) => Promise.try(call).catch(String);
+  const pairs = [
+    [{}, []],
+    [{}, new Map()],
+    [{}, Object("")],
+    [{}, new Date(0)],
+    [{ 0: 1 }, [1]],
+    [{ rawJSON: "1" }, rawJSON?.("1")],
+  ];
+  const checks = pairs.map(async ([before, after]) => {
+    const cache = new SaveCache();
+    cache.encodeForSave([before]);
+    assert.deepEqual(await outcome(() => cache.encodeForSave([after])), await outcome(() => encode([after])));
+  });
+  return Promise.all(checks).then(() => {});
+});
+
 test("all caches together stay within their limit", (t) => {
   override(t, cacheLimits, { maxBytes: 300_000 });
   const caches = Array.from({ length: 10 }, () => new SaveCache());
-  for (const cache of caches) cache.keep(cache.encode(messages(100)).data, false);
+  for (const cache of caches) cache.keep(cache.encodeForSave(messages(100)).data, false);
   assert.deepEqual(
     caches.map((cache) => cache.base !== undefined),
     [...Array(7).fill(false), ...Array(3).fill(true)],

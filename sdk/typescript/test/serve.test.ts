@@ -7,11 +7,13 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { after, before, test } from "node:test";
+import { keptLimits } from "../src/agents/kept-states.js";
 import { type Agent, done, Hawser, probe, type ServeOptions, type ServeStep } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { undelivered } from "../src/workers/due.js";
 import * as aged from "./aged.js";
 import { endLease, leaseOf, longTtl, useLongLeases } from "./leases.js";
+import { override } from "./override.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
@@ -62,6 +64,7 @@ test("agents handle their messages in order, and are released", async () => {
 });
 
 test("agents whose messages do not fit into the grant are claimed once", async (t) => {
+  override(t, keptLimits, { maxGranted: 256 << 10 });
   const chats = Array.from({ length: 12 }, (_, n) => hawser.agent(`large/${n}`));
   const state = ["x".repeat(250_000)];
   for (const chat of chats) {

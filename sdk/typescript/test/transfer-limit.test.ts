@@ -199,8 +199,9 @@ test("a node omits large responses beyond the limit, and the repeated calls retu
   const hawser = await startServer();
   t.after(() => hawser.stop());
   const text = "x".repeat(70_000);
+  const maxPayload = (64 << 10) - 2; // the response also has the message's metadata
   await hawser.agent("a").save(text);
-  for (const half of times(2, () => text.slice(text.length / 2))) await hawser.agent("a").send(half);
+  await hawser.agent("a").send(text.slice(0, maxPayload));
   await hawser.agent("a").effect("model", () => text);
   await using relay = await relayTo(hawser.url);
   const blocked: (() => void)[] = [];
@@ -220,7 +221,7 @@ test("a node omits large responses beyond the limit, and the repeated calls retu
     db
       .agent("a")
       .receive()
-      .then((message) => String(message.json()).repeat(2)),
+      .then((message) => String(message.json()).padEnd(text.length, "x")),
     db.agent("a").effect("model", () => "a second call"),
   ];
   await until(() => relay.omitted === calls.length);

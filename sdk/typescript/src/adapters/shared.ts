@@ -5,7 +5,8 @@
 
 import { HawserError, hasCode } from "../base/errors.js";
 import { Hawser } from "../client/client.js";
-import type { Agent } from "../store/agent.js";
+import { type Agent, maxPage, type ReceiveOptions } from "../store/agent.js";
+import type { Message } from "../store/message.js";
 import { position } from "../store/stream-reader.js";
 import { timeFor } from "../transport/retry.js";
 
@@ -157,5 +158,10 @@ export function streamPosition(agent: Agent): Promise<string | undefined> {
 
 /** Reports whether the message with the given number is in the agent's inbox. */
 export async function isInInbox(agent: Agent, number: number): Promise<boolean> {
-  return (await agent.inbox(number - 1, 0))[0]?.number === number;
+  return (await agent.inbox(number - 1, 0, { limit: 1 }))[0]?.number === number;
+}
+
+/** Like `Agent.receive`, but returns all messages of one response, and none after the timeout. */
+export function receivePage(agent: Agent, options: ReceiveOptions): Promise<Message[]> {
+  return agent.receiveUpTo(maxPage, options);
 }

@@ -84,11 +84,11 @@ export class Questions {
     let after = 0;
     const find = async (ms: number): Promise<Message | undefined> => {
       for (let wait = ms; ; wait = 0) {
-        const found = await own.inbox(after, wait, options.signal);
+        const found = await own.inbox(after, wait, { signal: options.signal, answers: true });
         if (found.length === 0) return undefined;
         for (const message of found) {
           after = message.number;
-          if (answers in message.labels) this.#seen.add(after);
+          this.#seen.add(after);
           if (message.labels[answers] === `${session}-1`) return message;
         }
       }

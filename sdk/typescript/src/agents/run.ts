@@ -386,7 +386,7 @@ export class Turn<S> {
       return this.voter ? unlessAborted(call, this.signal) : call;
     };
     const isParticipant = Object.hasOwn(payloads ?? {}, this.agent.name);
-    if (this.voter && this.isServed && isParticipant) encode(this.checkedState); // throws if the agent could not vote
+    if (this.voter && this.isServed && isParticipant) this.agent.cache.encode(this.checkedState); // throws if the agent could not vote
     return this.attempt.afterSaves(() => this.#allowTransactions(() => this.#wait("a transaction", decision)));
   }
 
@@ -626,11 +626,11 @@ export class Runner<S> {
 
   /** Keeps the base of the agent's next delta while `work` runs, however many agents the process has. */
   protected async pinning<T>(own: Owned, work: () => Promise<T>): Promise<T> {
-    own.cache.pin(this.options.parse ? "base" : "all"); // with `parse`, each step gets new objects
+    own.cache.pin(true);
     try {
       return await work();
     } finally {
-      own.cache.pin("nothing");
+      own.cache.pin(false);
     }
   }
 
@@ -806,7 +806,7 @@ export class Runner<S> {
   /** Loads a version, and returns its migrated state. It throws the errors of `restore`. */
   async #load(own: Owned, version: Version): Promise<Encoded> {
     const stored = await own.read(version.version === own.head ? {} : { version: version.version });
-    const { encoded, state, unknown } = await restore(own.name, version, stored, this.options);
+    const { encoded, state, unknown } = await restore(own.name, version, stored, this.options, own.cache);
     this.#unknown = unknown;
     this.#restored = this.options.check ? undefined : [encoded, state];
     return encoded;
@@ -817,16 +817,12 @@ export class Runner<S> {
     return this.#decode(this.saved);
   }
 
-  /** Returns the saved state for a step. A large JSON state reuses the unchanged items of the previous step's state. */
+  /** Returns the saved state for a step. It shares no object with the state of an earlier step. */
   protected stateForStep(own: Owned): S {
     const restored = this.#restored;
     this.#restored = undefined;
     if (restored?.[0] === this.saved) return restored[1];
-    // Decode a fresh state in two cases: the option `parse` expects objects that it has not seen
-    // before, and a failed step may have left work running that still changes the objects of the
-    // previous state.
-    const hasFailed = this.#lastFailure !== "" || this.history.conflicts.hasOccurred;
-    const state = this.options.parse || hasFailed ? this.state() : (own.cache.decode(this.saved) as S);
+    const state = decodeState(this.saved, this.options, own.cache);
     this.#unknown?.find(this.saved, state);
     return state;
   }
@@ -853,7 +849,7 @@ export class Runner<S> {
 
   /** Encodes the step's state, and returns the change that a save would make. */
   #saveOf(turn: Turn<S>): StepSave {
-    const known = turn.agent.cache.encode(turn.checkedState);
+    const known = turn.agent.cache.encodeForSave(turn.checkedState);
     const after = this.#unknown?.add(known, turn.checkedState) ?? known;
     return { before: this.voter?.saved ?? this.saved, after, hasConsumed: turn.consumed.length > 0 };
   }

@@ -3,15 +3,14 @@
 
 // Runs a step whenever an agent gets a message or reaches its wake time.
 
-import { sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { isTransient, retryAfterMs } from "../base/transient.js";
-import { finished, isFinished, type Version } from "../base/version.js";
+import { finished, isFinished } from "../base/version.js";
 import { checkedPrefix, millis, queueLabel, wakeLabel } from "../base/wake.js";
-import { type Encoded, encode } from "../codec/state.js";
+import { encode } from "../codec/state.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
-import { Agent, type LoadOptions, Owned, type ReceiveOptions } from "../store/agent.js";
+import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
 import type { Saving } from "../store/batch.js";
 import type { StoreConnection } from "../store/handle.js";
 import { answers, type Message } from "../store/message.js";
@@ -21,12 +20,14 @@ import { HealthMonitor } from "../workers/health.js";
 import { reportStepError } from "../workers/step-error.js";
 import { keepVoting } from "./claimed-votes.js";
 import type { Conflicts } from "./conflicts.js";
+import { DueAgent, firstPage } from "./due-agent.js";
 import { FullInboxes, InboxStillFull } from "./full-inbox.js";
+import { KeptStates, keptLimits } from "./kept-states.js";
 import { StepConflict } from "./overlap.js";
 import { failureText, VoteNo } from "./prepare.js";
 import { maxConsumed } from "./question.js";
 import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
-import { voteForPrefix } from "./served-votes.js";
+import { type Line, voteForPrefix } from "./served-votes.js";
 import { StoredVotes } from "./stored-votes.js";
 
 /** The context of one step of `Hawser.serve`: a `Turn` with a wake time. */
@@ -121,19 +122,21 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
     return Math.max(graceEnd - performance.now(), 0);
   };
   const inboxes = new FullInboxes(prefix, () => (signal?.aborted ? graceLeft() : Number.POSITIVE_INFINITY), log);
-  const worker = { inboxes, conflicted: new Map() };
+  const states = new KeptStates<Line>();
+  const worker = { inboxes, states, conflicted: new Map() };
   const handle: DueOptions["handle"] = (grant, slot) => {
     logged = "";
-    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, slot, worker).serve();
+    return new DueRunner(new DueAgent(db, grant, states.get(grant.hold.name)), grant, step, runOptions, slot, worker).serve();
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
-  const due = { prefix, ttl, concurrency, signal, graceLeft, onError, onDeclined, handle };
+  const granted = { maxState: keptLimits.maxGranted, maxMessages: firstPage };
+  const due = { prefix, ttl, concurrency, ...granted, signal, graceLeft, onError, onDeclined, handle };
   const { prepare, storedVotes } = options;
   if (!prepare) return idle.running(() => claimDue(db, due));
   const vote = (stop: AbortSignal) => {
     const claim = (until: AbortSignal) => claimVotes(db, due, until, stop);
-    return storedVotes ? claim(stop) : voteForPrefix(db, { ...runOptions, prepare, ttl }, due, stop, claim);
+    return storedVotes ? claim(stop) : voteForPrefix(db, { ...runOptions, prepare, ttl }, due, states, stop, claim);
   };
   await idle.running(() => claimAndVote(db, due, vote));
 }
@@ -184,62 +187,10 @@ function precedes(message: Message, wake: number): boolean {
   return Date.parse(message.sent_at) < wake;
 }
 
-/**
- * A handle to a claimed due agent. It returns the state and the messages that came with the claim,
- * without another request.
- */
-class DueAgent extends Owned {
-  unread: Message[];
-  readonly #grant: Grant;
-
-  constructor(db: StoreConnection, grant: Grant) {
-    super(db, grant.hold);
-    this.unread = grant.messages;
-    this.#grant = grant;
-  }
-
-  /** The oldest known message that is not an answer. */
-  get firstUnread(): Message | undefined {
-    return this.unread.find(({ labels }) => !(answers in labels));
-  }
-
-  /** Reads the inbox up to its oldest message that is not an answer. */
-  async readFirst(): Promise<void> {
-    while (!this.firstUnread) {
-      const page = await this.inbox(this.unread.at(-1)?.number ?? 0, 0);
-      if (page.length === 0) return;
-      this.unread = [...this.unread, ...page];
-    }
-  }
-
-  override keptWake(): undefined {
-    return undefined; // the step uses up the wake time
-  }
-
-  override async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
-    const { state, version, hold } = this.#grant;
-    const isGranted = state && this.head === version.version && options.version === undefined && !options.labels;
-    if (!isGranted || (await sha256(state)).toHex() !== version.sha256) return super.read(options);
-    this.setBase(this.head, hold.seen, state, version.schema);
-    return { data: state, type: version.content_type };
-  }
-
-  override async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
-    this.check();
-    const known = this.unread.filter(({ number }) => number > after);
-    return known.length > 0 ? known : super.inbox(after, ms, signal);
-  }
-
-  override async write(saving: Saving, overwrite = false): Promise<Version> {
-    const version = await super.write(saving, overwrite);
-    this.unread = this.unread.filter(({ number }) => !saving.consume?.includes(number));
-    return version;
-  }
-}
-
 /** The data that the claims of one call of `serve` share. */
 interface Worker {
   inboxes: FullInboxes;
+  states: KeptStates<Line>;
   /** The conflicts of the steps that have given up their claim, by agent, oldest first. `step` identifies the step. */
   conflicted: Map<string, { step: string; conflicts: Conflicts }>;
 }
@@ -301,12 +252,8 @@ class DueRunner<S> extends Runner<S> {
     this.onHold(own.hold);
     logLoss(own, this.warn);
     try {
-      return await unlessAborted(
-        reason === "vote"
-          ? this.#vote(this.#slot.hasFreeSlot)
-          : this.monitor.running(() => this.pinning(own, () => this.#work())),
-        own.signal,
-      );
+      const work = () => (reason === "vote" ? this.#vote(this.#slot.hasFreeSlot) : this.monitor.running(() => this.#work()));
+      return await this.pinning(own, () => unlessAborted(work(), own.signal).finally(() => this.#keepState()));
     } catch (error) {
       this.#rememberConflicts();
       if (own.signal.aborted) return undefined;
@@ -323,6 +270,13 @@ class DueRunner<S> extends Runner<S> {
       else if (!isConflict) await reportStepError(own.db, own.hold, error);
       return delay;
     }
+  }
+
+  /** Moves the state of the claim's last save or load to the worker. */
+  #keepState(): void {
+    const { name, head, cache } = this.#own;
+    if (cache.base) this.#worker.states.keep(name, { version: head, cache: cache.copy() });
+    cache.evict();
   }
 
   /** Identifies the agent's next step. It changes with a save, and if an operator drops the first message. */
@@ -379,7 +333,7 @@ class DueRunner<S> extends Runner<S> {
 
   async #work(): Promise<number | undefined> {
     const own = this.#own;
-    const { reason, version, hasMoreMessages, clock } = this.#grant;
+    const { reason, version, clock } = this.#grant;
     if (reason === "expired") await logTakeover(own, this.warn);
     own.hold.progress(this.options.stepLimit); // stepLimit also covers the program's `check` of the restored state
     this.saved = await this.restore(own, version);
@@ -387,12 +341,13 @@ class DueRunner<S> extends Runner<S> {
     this.voter = await this.newVoter(own);
     this.#keepInVotes(version.labels);
     if (this.voter) void keepVoting(this.voter, { ...this.options, isServed: true });
-    if (hasMoreMessages) own.unread = await own.inbox(0, 0);
+    if (own.hasMoreMessages) await own.readFirst();
     this.#recallConflicts();
     for (
       const end = clock() + timeSlice;
       this.history.conflicts.hasOccurred || (!this.options.signal?.aborted && clock() < end);
     ) {
+      if (own.hasMoreMessages) await own.readFirst();
       const woke = await this.#isWakeNext();
       const first = this.#firstMessage()?.number ?? 0;
       if (!(woke || first || this.#isUnfinished)) return this.#dropAnswers();

@@ -4,6 +4,7 @@
 // Votes in the leader's memory for the served agents that have no owner.
 
 import { HawserError, hasCode } from "../base/errors.js";
+import { SaveCache } from "../codec/save-cache.js";
 import { isBlank, restore } from "../codec/schema.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { Agent } from "../store/agent.js";
@@ -12,6 +13,7 @@ import { readAsStep } from "../store/reader.js";
 import { Gate } from "../tasks/gate.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import type { DueOptions } from "../workers/due.js";
+import { baseOf, type KeptStates } from "./kept-states.js";
 import { type Preparer, preparer } from "./prepare.js";
 import { Runner, type RunOptions } from "./run.js";
 import { type Ask, failuresBeforeDoubt, type Head, VoteChain } from "./vote-chain.js";
@@ -19,17 +21,15 @@ import { attach, type LeaderMessage, type Member, type Session, votingTimes } fr
 
 const pause = 1000; // ms before a refused prefix is attached again
 const maxTimer = 2 ** 31 - 1;
-const lineOverhead = 4 << 10; // bytes that count for an agent, apart from its state
-
-/** The max bytes of the states that one worker caches for votes. Tests lower it. */
-export const voteCache = { maxBytes: 64 << 20 };
 
 /** The options of `serve` that votes need. */
 export type ServedVoteOptions<S> = RunOptions<S> & Required<Pick<RunOptions<S>, "prepare" | "log" | "stepLimit" | "ttl">>;
 
-/** The votes of one served agent, and its cached state. */
-interface Line {
+/** The votes of one served agent, and the state on which it votes. */
+export interface Line {
   name: string;
+  /** The number of the session in which the version number of `head` identifies its state. */
+  session: number;
   chain: VoteChain;
   head?: Head & { prepare: Preparer };
   /** Set while asks are being answered. */
@@ -44,6 +44,7 @@ export async function voteForPrefix<S>(
   db: StoreConnection,
   options: ServedVoteOptions<S>,
   due: DueOptions,
+  kept: KeptStates<Line>,
   signal: AbortSignal,
   claimVotes: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
@@ -51,7 +52,7 @@ export async function voteForPrefix<S>(
   const stop = AbortSignal.any([signal, end.signal]);
   let claiming: AbortController | undefined;
   let claims: Promise<unknown> | undefined;
-  const worker = new ServedVotes(db, options, due, () => claiming?.abort());
+  const worker = new ServedVotes(db, options, due, kept, () => claiming?.abort());
   try {
     while (!stop.aborted) {
       try {
@@ -84,27 +85,29 @@ class ServedVotes<S> implements Member {
   readonly #due: DueOptions;
   readonly #onReady: () => void;
   readonly #slots: Gate;
-  /** The agents that have voted in this session, least recently used first. */
+  /** The agents with asks or open votes. The lines of other agents are among the kept states. */
   readonly #lines = new Map<string, Line>();
-  #cachedBytes = 0;
+  readonly #kept: KeptStates<Line>;
+  #session = 0;
   /** The answers in progress, also those of earlier sessions. */
   readonly #running = new Set<Promise<void>>();
 
-  constructor(db: StoreConnection, options: ServedVoteOptions<S>, due: DueOptions, onReady: () => void) {
+  constructor(db: StoreConnection, options: ServedVoteOptions<S>, due: DueOptions, kept: KeptStates<Line>, onReady: () => void) {
     this.name = due.prefix;
     this.log = options.log;
     this.#db = db;
     this.#options = options;
     this.#due = due;
+    this.#kept = kept;
     this.#onReady = onReady;
     this.#slots = new Gate(due.concurrency);
   }
 
-  /** Empties the cache, because a restore of the cluster reuses version numbers. */
+  /** Invalidates all lines, because a restore of the cluster reuses version numbers. */
   beginSession(): object[] {
     for (const { chain } of this.#lines.values()) chain.beginSession();
     this.#lines.clear();
-    this.#cachedBytes = 0;
+    this.#session++;
     return [];
   }
 
@@ -125,41 +128,39 @@ class ServedVotes<S> implements Member {
       if (!line) continue;
       changed.add(line);
       const commit = line.chain.receive(message, session);
-      if (commit && line.head) this.#cache(line, { ...line.head, ...commit.change, version: commit.version, isStored: true });
+      if (commit && line.head) line.head = { ...line.head, ...commit.change, version: commit.version, isStored: true };
     }
     const votes = [...changed].flatMap((line) => this.#advance(line) ?? []);
-    this.#evict();
     return votes.length > 0 ? Promise.all(votes) : undefined;
   }
 
-  /** Returns the line of an agent, and marks it as recently used. */
+  /** Returns the line of an agent that has got an ask. */
   #use(name: string): Line {
-    const warn = (message: string) => this.log(`agent ${name}: ${message}`);
-    const { schema } = this.#options;
-    const line = this.#lines.get(name) ?? { name, chain: new VoteChain({ name, fence: undefined, schema, warn }) };
-    if (!this.#lines.delete(name)) this.#cachedBytes += lineOverhead;
+    let line = this.#lines.get(name) ?? this.#kept.get(name)?.votes?.data;
+    if (line?.session !== this.#session) {
+      const warn = (message: string) => this.log(`agent ${name}: ${message}`);
+      const { schema } = this.#options;
+      line = { name, session: this.#session, chain: new VoteChain({ name, fence: undefined, schema, warn }) };
+    }
     this.#lines.set(name, line);
     return line;
   }
 
-  #cache(line: Line, head: NonNullable<Line["head"]>): void {
-    if (this.#lines.get(line.name) === line) this.#cachedBytes += head.saved.data.length - (line.head?.saved.data.length ?? 0);
-    line.head = head;
-  }
-
-  /** Forgets idle agents until the cache is within its limit. */
-  #evict(): void {
-    for (const { name, chain, head, answering } of this.#lines.values()) {
-      if (this.#cachedBytes <= voteCache.maxBytes) return;
-      if (answering || chain.hasOpenVotes || chain.asks.length > 0) continue;
-      this.#lines.delete(name);
-      this.#cachedBytes -= lineOverhead + (head?.saved.data.length ?? 0);
-    }
+  /** Moves a line to the kept states, unless it is in use. */
+  #keepIfIdle(line: Line): void {
+    const { name, chain, head } = line;
+    if (this.#lines.get(name) !== line || chain.hasOpenVotes || chain.asks.length > 0) return;
+    this.#lines.delete(name);
+    const { version = 0, cache = new SaveCache().copy() } = this.#kept.get(name) ?? {};
+    if (head?.isStored) cache.keep(head.saved.data, true);
+    const bytes = head && head.saved.data !== cache.base ? head.saved.data.length : 0;
+    this.#kept.keep(name, { version: head?.isStored ? head.version : version, cache, votes: { data: line, bytes } });
   }
 
   /** Begins to answer the asks of an agent, and returns the answers in progress. */
   #advance(line: Line): Promise<void> | undefined {
-    if (line.answering || !nextAsk(line)) return line.answering;
+    if (line.answering) return line.answering;
+    if (!nextAsk(line)) return void this.#keepIfIdle(line);
     const answering = this.#answer(line).finally(() => {
       this.#running.delete(answering);
       line.answering = undefined;
@@ -186,7 +187,9 @@ class ServedVotes<S> implements Member {
     const isOutdated = head && (isInDoubt ? ask.head !== head.version : ask.head > head.version);
     if (!head || (isOutdated && !chain.hasOpenVotes)) {
       const loaded = await this.#limited(this.#load(line.name, ask));
-      return loaded ? this.#cache(line, loaded) : this.#limited(this.#rollBack(line.name));
+      if (!loaded) return this.#limited(this.#rollBack(line.name));
+      line.head = loaded;
+      return;
     }
     await chain.answer(ask, head, async (states, request) => {
       const [saved, origins] = await this.#limited(head.prepare(states.saved, request, false));
@@ -208,7 +211,7 @@ class ServedVotes<S> implements Member {
     };
     const agent = new Agent(this.#db, name);
     try {
-      const stored = await agent.read({ version });
+      const stored = await agent.read({ version }, await baseOf(this.#kept.get(name)));
       if (stored.data.length === 0 && (await isBlankVersion(agent, version))) return headOf(encode(options.start), false, false);
       const { encoded, unknown } = await restore(name, { version, schema }, stored, options);
       return headOf(encoded, encoded.data === stored.data, unknown !== undefined);

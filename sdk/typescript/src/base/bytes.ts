@@ -29,6 +29,13 @@ export function commonChunks(a: Uint8Array, b: Uint8Array, chunk: number): numbe
   return same;
 }
 
+/** Reports whether two arrays have the same bytes. */
+export function equal(a: Uint8Array, b: Uint8Array): boolean {
+  if (a === b) return true;
+  if (a.length !== b.length) return false;
+  return nodeBuffer ? nodeBuffer.Buffer.compare(a, b) === 0 : a.every((byte, i) => byte === b[i]);
+}
+
 /** Concatenates byte arrays. */
 export function join(parts: Uint8Array[]): Bytes {
   const all = new Uint8Array(parts.reduce((size, part) => size + part.length, 0));

@@ -6,11 +6,12 @@
 // The layout of a state records where its parts are in its JSON. Small objects near the root are
 // records, whose fields have layouts of their own. Every other large value is a sequence of blocks,
 // and a block is a run of items with a snapshot of their contents. The encoder copies the JSON of a
-// block that still matches its snapshot, and encodes the remaining items.
+// block that still matches its snapshot, and encodes the remaining items. The decoder rebuilds the
+// items from the snapshots. A layout refers to no object of a state, and never changes.
 
 import { type Bytes, join } from "../base/bytes.js";
 import type { Copy } from "./delta.js";
-import { hasToJson, isDate, matches, type Snapshot, takeSnapshot } from "./snapshot.js";
+import { fingerprint, hasToJson, isDate, isObject, matches, rebuild, type Snapshot, setField, takeSnapshot } from "./snapshot.js";
 import { parse, stringify } from "./state.js";
 
 /** The limits of layouts. Tests lower them. */
@@ -36,15 +37,14 @@ const spareSize = 4 << 10; // bytes of a buffer for short texts; a UTF-16 code u
 const overhead = 512; // approximate bytes of memory for a block or a field
 
 interface Block {
-  /** The items of an array, the alternating keys and values of another object, or a single other value. */
-  members: unknown[];
+  /** The number of members: the items of an array, the alternating keys and values of another object, or a single other value. */
+  count: number;
+  /** The fingerprint of the first member, by which the encoder finds a block that has moved. */
+  first: unknown;
   snapshot: Snapshot | undefined;
   /** The length in bytes of this block's JSON, without the comma that follows it. */
   size: number;
-  /**
-   * Whether `decodeChanges` parsed this block's values from JSON. Such values are plain data and
-   * share no objects.
-   */
+  /** Whether the snapshot was taken of parsed JSON. Only then does it equal what a load returns. */
   isDecoded: boolean;
 }
 
@@ -99,24 +99,24 @@ class Writer {
     if (old?.kind === "small" || hasToJson(value)) {
       this.#text(stringify(withKey(value, key), "state"));
     } else {
-      const entries = isObject(value) ? Object.entries(value).filter(([, item]) => item !== undefined) : undefined;
+      const fields = isObject(value) ? membersOf(value) : undefined;
       const sequence = old?.kind === "sequence" ? old : undefined;
-      if (entries && entries.length <= limits.maxFields && depth < maxDepth) {
-        layout = this.#record(entries, old?.kind === "record" ? old.fields : undefined, oldStart, depth);
-      } else if (entries) layout = this.#sequence("{}", entries.flat(), sequence, oldStart);
+      if (fields && fields.length <= 2 * limits.maxFields && depth < maxDepth) {
+        layout = this.#record(fields, old?.kind === "record" ? old.fields : undefined, oldStart, depth);
+      } else if (fields) layout = this.#sequence("{}", fields, sequence, oldStart);
       else if (Array.isArray(value)) layout = this.#sequence("[]", value, sequence, oldStart);
       else layout = this.#sequence("", [value], sequence, oldStart);
     }
     const size = this.#size - start;
     if (size < limits.minSize) return { kind: "small", size };
-    const untracked = { members: [], snapshot: undefined, size, isDecoded: false };
-    return layout ?? { kind: "sequence", size, brackets: "", blocks: [untracked] };
+    return layout ?? { kind: "sequence", size, brackets: "", blocks: [untracked(size)] };
   }
 
-  #record(entries: [string, unknown][], old: Fields | undefined, oldStart: number, depth: number): Layout {
+  #record(members: unknown[], old: Fields | undefined, oldStart: number, depth: number): Layout {
     const start = this.#size;
     const fields: Fields = new Map();
-    for (const [key, value] of entries) {
+    for (let i = 0; i < members.length; i += 2) {
+      const [key, value] = [members[i] as string, members[i + 1]];
       this.#text(`${fields.size > 0 ? "," : "{"}${JSON.stringify(key)}:`);
       const [offset, layout] = old?.get(key) ?? [0];
       fields.set(key, [this.#size - start, this.write(value, key, layout, oldStart + offset, depth + 1)]);
@@ -137,7 +137,7 @@ class Writer {
       const joined = index === done && joinBlocks(blocks.at(-1), block);
       if (joined) blocks.pop();
       blocks.push(joined || block);
-      done = index + block.members.length;
+      done = index + block.count;
     }
     this.#blocks(brackets, members, done, members.length, blocks);
     this.#text(brackets.charAt(1));
@@ -156,7 +156,7 @@ class Writer {
       const text = encoder.encode(stringify(container, "state"));
       if (blocks.length > 0) this.#text(",");
       this.#append(text.subarray(1, -1));
-      blocks.push({ members: run, snapshot: takeSnapshot(run), size: text.length - 2, isDecoded: false });
+      blocks.push(blockOf(run, text.length - 2, false));
       done += length;
       count = Math.max(Math.min(Math.floor((count * limits.blockSize) / text.length), 4 * count, maxItems), 1);
     }
@@ -198,8 +198,23 @@ class Writer {
   }
 }
 
-function isObject(value: unknown): value is object {
-  return Object.prototype.toString.call(value) === "[object Object]" && !Array.isArray(value);
+function blockOf(members: unknown[], size: number, isDecoded: boolean): Block {
+  return { count: members.length, first: fingerprint(members[0]), snapshot: takeSnapshot(members), size, isDecoded };
+}
+
+/** Returns a block whose contents only the JSON records. */
+function untracked(size: number): Block {
+  return { count: 0, first: undefined, snapshot: undefined, size, isDecoded: false };
+}
+
+/** Returns the alternating keys and values that the JSON of an object contains. */
+function membersOf(object: object): unknown[] {
+  const members: unknown[] = [];
+  for (const key of Object.keys(object)) {
+    const value = (object as Record<string, unknown>)[key];
+    if (value !== undefined) members.push(key, value);
+  }
+  return members;
 }
 
 /**
@@ -222,7 +237,9 @@ function stride(brackets: Brackets): number {
 
 /** Returns the object with the alternating keys and values in `members`. */
 function objectOf(members: unknown[]): object {
-  return Object.fromEntries(Array.from({ length: members.length / 2 }, (_, i) => [members[2 * i], members[2 * i + 1]]));
+  const object = {};
+  for (let i = 0; i < members.length; i += 2) setField(object, members[i] as string, members[i + 1]);
+  return object;
 }
 
 /**
@@ -241,7 +258,7 @@ function placed({ brackets, blocks }: Sequence, start: number): Placed[] {
 /**
  * Returns the blocks of the previous state that occur unchanged in `members`, in order, each with
  * its index in `members`. Each block is checked in at most two places: directly after the preceding
- * block, and at the next occurrence of the block's first member.
+ * block, and at the next member with the fingerprint of the block's first member.
  */
 function unchanged(members: unknown[], known: Placed[], step: number): [index: number, ...Placed][] {
   const found: [number, ...Placed][] = [];
@@ -249,17 +266,17 @@ function unchanged(members: unknown[], known: Placed[], step: number): [index: n
   const accept = ([offset, block]: Placed): boolean => {
     if (!block.snapshot || !matches(block.snapshot, members, index)) return false;
     found.push([index, offset, block]);
-    index += block.members.length;
+    index += block.count;
     return true;
   };
   known.every(accept);
   const candidates = new Map<unknown, Placed[]>();
   for (const entry of known.slice(found.length).reverse()) {
-    const first = entry[1].members[0];
+    const { first } = entry[1];
     if (!candidates.get(first)?.push(entry)) candidates.set(first, [entry]);
   }
   while (candidates.size > 0 && index < members.length) {
-    const entry = candidates.get(members[index])?.pop();
+    const entry = candidates.get(fingerprint(members[index]))?.pop();
     if (!entry || !accept(entry)) index += step;
   }
   return found;
@@ -270,43 +287,64 @@ function joinBlocks(first: Block | undefined, second: Block): Block | undefined 
   if (!first?.snapshot || !second.snapshot || first.isDecoded !== second.isDecoded) return undefined;
   const size = first.size + 1 + second.size;
   if (size > limits.blockSize) return undefined;
-  return { ...first, members: first.members.concat(second.members), snapshot: first.snapshot.concat(second.snapshot), size };
+  return { ...first, count: first.count + second.count, snapshot: first.snapshot.concat(second.snapshot), size };
 }
 
-/**
- * Returns what `parse` returns for the value at `start`, and a layout that refers to the result. The
- * result shares the items of unchanged blocks with the result of the previous call.
- */
-export function decodeChanges(data: Bytes, layout: Layout, start = 0): [value: unknown, layout: Layout] {
-  const text = (offset: number, size: number) => decoder.decode(data.subarray(offset, offset + size));
-  if (layout.kind === "small") return [parse(text(start, layout.size)), layout];
+/** Returns a layout in which each block is replaced by the result of `change`. */
+function mapBlocks(layout: Layout, start: number, change: (block: Block, offset: number, brackets: Brackets) => Block): Layout {
+  if (layout.kind === "small") return layout;
+  if (layout.kind === "sequence") {
+    return { ...layout, blocks: placed(layout, start).map(([offset, block]) => change(block, offset, layout.brackets)) };
+  }
+  const fields: Fields = new Map();
+  for (const [key, [offset, field]] of layout.fields) fields.set(key, [offset, mapBlocks(field, start + offset, change)]);
+  return { ...layout, fields };
+}
+
+function textAt(data: Bytes, offset: number, size: number): string {
+  return decoder.decode(data.subarray(offset, offset + size));
+}
+
+function parseMembers(data: Bytes, offset: number, size: number, brackets: Brackets): unknown[] {
+  const text = textAt(data, offset, size);
+  return brackets === "{}" ? membersOf(parse(`{${text}}`) as object) : (parse(`[${text}]`) as unknown[]);
+}
+
+/** Returns the layout of `data` in which every block is decoded. It parses only the other blocks. */
+export function withDecodedBlocks(data: Bytes, layout: Layout): Layout {
+  return mapBlocks(layout, 0, (block, offset, brackets) =>
+    block.isDecoded ? block : blockOf(parseMembers(data, offset, block.size, brackets), block.size, true),
+  );
+}
+
+/** Returns a layout without the strings that a program has supplied. A short slice can keep a far larger string in memory. */
+export function withoutProgramValues(layout: Layout): Layout {
+  return mapBlocks(layout, 0, (block) => (block.isDecoded ? block : untracked(block.size)));
+}
+
+/** Returns what `parse` returns for the value at `start`. All of its objects are new. It parses no block that is decoded. */
+export function decodeChanges(data: Bytes, layout: Layout, start = 0): unknown {
+  if (layout.kind === "small") return parse(textAt(data, start, layout.size));
+  const members: unknown[] = [];
   if (layout.kind === "record") {
-    const fields: Fields = new Map();
-    const entries = Array.from(layout.fields, ([key, [offset, field]]) => {
-      const [value, decoded] = decodeChanges(data, field, start + offset);
-      fields.set(key, [offset, decoded]);
-      return [key, value];
-    });
-    return [Object.fromEntries(entries), { ...layout, fields }];
+    for (const [key, [offset, field]] of layout.fields) members.push(key, decodeChanges(data, field, start + offset));
+    return objectOf(members);
   }
   const { brackets } = layout;
-  const blocks = placed(layout, start).map(([offset, block]): Block => {
-    if (block.isDecoded && block.snapshot && matches(block.snapshot, block.members, 0, true)) return block;
-    const json = text(offset, block.size);
-    const members = brackets === "{}" ? Object.entries(parse(`{${json}}`) as object).flat() : (parse(`[${json}]`) as unknown[]);
-    return { members, snapshot: takeSnapshot(members), size: block.size, isDecoded: true };
-  });
-  const members: unknown[] = [];
-  for (const block of blocks) for (const member of block.members) members.push(member);
-  return [brackets === "{}" ? objectOf(members) : brackets ? members : members[0], { ...layout, blocks }];
+  for (const [offset, { snapshot, size, isDecoded }] of placed(layout, start)) {
+    if (isDecoded && snapshot) rebuild(snapshot, members);
+    else for (const member of parseMembers(data, offset, size, brackets)) members.push(member);
+  }
+  if (brackets === "{}") return objectOf(members);
+  return brackets === "[]" ? members : members[0];
 }
 
-/** Returns the approximate bytes of memory that a layout uses, without the objects of the state. */
+/** Returns the approximate bytes of memory that a layout uses, without the strings of the state. */
 export function memoryOf(layout: Layout): number {
   let bytes = 0;
   if (layout.kind === "record") for (const [, field] of layout.fields.values()) bytes += overhead + memoryOf(field);
   if (layout.kind === "sequence") {
-    for (const { members, snapshot } of layout.blocks) bytes += overhead + 8 * (members.length + (snapshot?.length ?? 0));
+    for (const { snapshot } of layout.blocks) bytes += overhead + 8 * (snapshot?.length ?? 0);
   }
   return bytes;
 }

@@ -7,8 +7,8 @@ import type { Hash } from "node:crypto";
 import { type Bytes, commonChunks, sha256 } from "../base/bytes.js";
 import { builtin } from "../base/runtime.js";
 import { type Copy, difference } from "./delta.js";
-import { decodeChanges, encodeChanges, type Layout, memoryOf } from "./layout.js";
-import { decode, type Encoded, encode, json } from "./state.js";
+import { decodeChanges, encodeChanges, type Layout, memoryOf, withDecodedBlocks, withoutProgramValues } from "./layout.js";
+import { type Codec, decode, type Encoded, encode, isJson, json } from "./state.js";
 
 /** The limits of caches, in bytes. Tests lower them. */
 export const cacheLimits = {
@@ -26,13 +26,16 @@ export const cacheLimits = {
   hashChunk: 16 << 10,
 };
 
+/** Reports whether a state of `size` bytes is within the limits of the search for a delta. */
+export function isSearchable(size: number): boolean {
+  return size >= cacheLimits.minSearched && size <= cacheLimits.maxSearched;
+}
+
 const none: Bytes = new Uint8Array(0);
 const nodeCrypto = builtin?.("node:crypto");
 
-type Pinned = "nothing" | "base" | "all";
-
-/** The cache of one handle. It never affects the bytes that are saved. */
-export class SaveCache {
+/** The cache of one handle. It affects neither the bytes that are saved, nor the values that are decoded. */
+export class SaveCache implements Codec {
   /** The state against which the next delta is computed. */
   base: Bytes | undefined;
   /**
@@ -42,34 +45,53 @@ export class SaveCache {
   #encoded: { data: Bytes; layout: Layout; previous: Bytes; copies: Copy[] } | undefined;
   /** The last state that was hashed, and the unfinished hash of its first `size` bytes. */
   #hashed: { data: Bytes; size: number; hash: Hash } | undefined;
+  #digest: { data: Bytes; sha256: Uint8Array } | undefined;
   #entry: BudgetEntry | undefined;
-  #pinned: Pinned = "nothing";
+  #isPinned = false;
 
-  /**
-   * Protects contents from eviction, because a runner holds them anyway, so that an eviction would free nothing.
-   * `base` protects the stored bytes. `all` also protects the layout, which refers to the objects of the state.
-   */
-  pin(pinned: Pinned): void {
-    this.#pinned = pinned;
+  /** Exempts the contents from the process's limit, because a runner or a worker accounts for them. */
+  pin(isPinned: boolean): void {
+    this.#isPinned = isPinned;
     this.#account();
   }
 
-  /** Forgets everything that is not pinned. */
+  /** Forgets the contents. */
   evict(): void {
-    if (this.#pinned === "nothing") this.base = this.#hashed = undefined;
-    if (this.#pinned !== "all") this.#encoded = undefined;
+    this.base = this.#encoded = this.#hashed = this.#digest = undefined;
   }
 
-  /** Returns the same result as `encode`. */
-  encode(state: unknown): Encoded {
-    if (state instanceof ArrayBuffer || ArrayBuffer.isView(state)) return encode(state);
+  /** Returns a pinned copy that keeps no value of the program in memory. */
+  copy(): SaveCache {
+    const copy = new SaveCache();
+    const last = this.#encoded;
+    copy.#isPinned = true;
+    copy.#encoded = last && { data: last.data, layout: withoutProgramValues(last.layout), previous: none, copies: [] };
+    copy.#hashed = this.#hashed;
+    copy.#digest = this.#digest;
+    copy.keep(this.base, true);
+    return copy;
+  }
+
+  /** Forgets the layout, and keeps the base. */
+  dropLayout(): void {
+    this.#encoded = undefined;
+    this.#account();
+  }
+
+  /** Takes the layout and the hashes of another cache, but not its base, which may be outdated. */
+  adopt(other: SaveCache): void {
+    const last = other.#encoded;
+    this.#encoded = last && { ...last, layout: withDecodedBlocks(last.data, last.layout) };
+    this.#hashed = other.#hashed;
+    this.#digest = other.#digest;
+    this.#account();
+  }
+
+  /** Returns the same result as `encode`, and remembers its layout for the save that follows. */
+  encodeForSave(state: unknown): Encoded {
     const previous = this.#encoded?.data ?? none;
-    let result: ReturnType<typeof encodeChanges>;
-    try {
-      result = encodeChanges(state, previous, this.#encoded?.layout);
-    } catch {
-      return encode(state); // fall back to the plain encoder, whose error names the path of the invalid value
-    }
+    const result = this.#encodeChanges(state);
+    if (!result) return encode(state);
     const { data, layout, copies } = result;
     if (layout.kind === "small") this.#encoded = { data: none, layout, previous: none, copies: [] };
     else this.#encoded = data.length <= cacheLimits.maxState ? { data, layout, previous, copies } : undefined;
@@ -77,17 +99,30 @@ export class SaveCache {
     return { data, type: json };
   }
 
-  /**
-   * Decodes a state. If `data` is the latest result of `encode`, the decoded state reuses the
-   * unchanged items of the previously decoded state.
-   */
-  decode({ data, type }: Encoded): unknown {
+  /** Returns the same result as `encode`, and leaves the cache unchanged. */
+  encode(state: unknown): Encoded {
+    const result = this.#encoded && this.#encodeChanges(state);
+    return result ? { data: result.data, type: json } : encode(state);
+  }
+
+  /** Returns `undefined` for bytes and for an invalid state. The plain encoder's error names the path of the invalid value. */
+  #encodeChanges(state: unknown): ReturnType<typeof encodeChanges> | undefined {
+    if (state instanceof ArrayBuffer || ArrayBuffer.isView(state)) return undefined;
+    try {
+      return encodeChanges(state, this.#encoded?.data ?? none, this.#encoded?.layout);
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Returns the same result as `decode`. Of the latest result of `encodeForSave`, it parses only the changes. */
+  decode(data: Bytes, type: string): unknown {
     const last = this.#encoded;
-    if (last?.data !== data) return decode(data, type);
-    const [state, layout] = decodeChanges(data, last.layout);
-    last.layout = layout;
+    if (last?.data !== data || !isJson(type)) return decode(data, type);
+    const layout = withDecodedBlocks(data, last.layout);
+    this.#encoded = { ...last, layout };
     this.#account();
-    return state;
+    return decodeChanges(data, layout);
   }
 
   /**
@@ -95,22 +130,28 @@ export class SaveCache {
    * continues a stored hash of that prefix instead of starting again.
    */
   async sha256(data: Bytes): Promise<Uint8Array> {
+    if (this.#digest?.data === data) return this.#digest.sha256;
+    const digest = this.#resumeHash(data) ?? (await sha256(data)); // `sha256` moves large states to another thread
+    this.#digest = { data, sha256: digest };
+    return digest;
+  }
+
+  #resumeHash(data: Bytes): Uint8Array | undefined {
     const last = this.#hashed;
     const { maxState, hashChunk } = cacheLimits;
     const same = this.base && data.length <= maxState ? commonChunks(last?.data ?? this.base, data, hashChunk) : 0;
     this.#hashed = undefined;
-    // Hash from the start; `sha256` moves large states to another thread.
-    if (!nodeCrypto || same <= data.length / 2) return sha256(data);
+    if (!nodeCrypto || same <= data.length / 2) return undefined;
     const resumed = last && last.size <= same ? last : { size: 0, hash: nodeCrypto.createHash("sha256") };
-    resumed.hash.update(data.subarray(resumed.size, same));
-    this.#hashed = { data, size: same, hash: resumed.hash };
+    const hash = resumed.hash.copy().update(data.subarray(resumed.size, same)); // another cache may share the stored hash
+    this.#hashed = { data, size: same, hash };
     this.#account();
-    return resumed.hash.copy().update(data.subarray(same)).digest();
+    return hash.copy().update(data.subarray(same)).digest();
   }
 
   /**
    * Returns a delta from `base` to `data`. If `maySearch` is false, it returns a delta only if
-   * `encode` has already found ranges that `data` shares with `base`.
+   * `encodeForSave` has already found ranges that `data` shares with `base`.
    */
   delta(data: Bytes, maySearch: boolean): Bytes | undefined {
     const last = this.#encoded;
@@ -125,26 +166,31 @@ export class SaveCache {
   keep(data: Bytes | undefined, maySearch: boolean): void {
     const last = this.#encoded;
     const isEncoded = last !== undefined && last.data === data;
-    if (last?.data !== none) this.#encoded = isEncoded ? { ...last, previous: none, copies: [] } : undefined;
     this.base = data && (maySearch || isEncoded) && data.length <= cacheLimits.maxState ? data : undefined;
+    // The layout of another version also saves work, because the two versions share most blocks.
+    const isUseful = this.base !== undefined || last?.data === none;
+    this.#encoded = last && isUseful ? { ...last, previous: none, copies: [] } : undefined;
+    if (this.#digest?.data !== this.base) this.#digest = undefined;
     if (this.#hashed?.data !== this.base) this.#hashed = undefined;
     this.#account();
   }
 
-  /** Returns the approximate bytes that an eviction would free. */
-  #evictableBytes(): number {
-    if (this.#pinned === "all") return 0;
+  /** The approximate bytes of the strings in the layout. The program's state shares them for as long as it exists. */
+  get stringBytes(): number {
+    return this.#encoded?.data.length ?? 0;
+  }
+
+  /** The approximate bytes of the contents, without `stringBytes`. */
+  get ownBytes(): number {
     const last = this.#encoded;
-    // The size of the encoded state also stands for its objects, which the layout keeps alive.
-    const states = [last?.data, last?.previous];
-    if (this.#pinned === "nothing") states.push(this.base, this.#hashed?.data);
+    const states = [last?.data, last?.previous, this.base, this.#hashed?.data];
     let bytes = last ? memoryOf(last.layout) : 0;
     for (const data of new Set(states)) bytes += data?.length ?? 0;
     return bytes;
   }
 
   #account(): void {
-    const bytes = this.#evictableBytes();
+    const bytes = this.#isPinned ? 0 : this.ownBytes;
     if (bytes === 0 && !this.#entry) return;
     // Some worker runtimes lack WeakRef. There, the cache of an unused handle stays until it is evicted.
     this.#entry ??= { bytes: 0, cache: typeof WeakRef === "function" ? new WeakRef(this) : { deref: () => this } };

@@ -6,7 +6,7 @@
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { isTransient } from "../base/transient.js";
 import type { Version } from "../base/version.js";
-import { decode, type Encoded, encode } from "./state.js";
+import { type Codec, decode, type Encoded, encode, plain } from "./state.js";
 import { UnknownFields } from "./unknown.js";
 
 /** The options of `run` and `serve` that determine the state that a step gets. */
@@ -29,8 +29,8 @@ export function isBlank(version: Version): boolean {
 }
 
 /** Decodes a state of the current schema. */
-export function decodeState<S>({ data, type }: Encoded, { parse }: StateOptions<S>): S {
-  const state = decode(data, type);
+export function decodeState<S>({ data, type }: Encoded, { parse }: StateOptions<S>, codec: Codec = plain): S {
+  const state = codec.decode(data, type);
   try {
     return parse ? parse(state) : (state as S);
   } catch (cause) {
@@ -59,6 +59,7 @@ export async function restore<S>(
   { version, schema }: Pick<Version, "version" | "schema">,
   { data, type }: Encoded,
   options: StateOptions<S>,
+  codec: Codec = plain,
 ): Promise<{ encoded: Encoded; state: S; unknown: UnknownFields | undefined }> {
   const { schema: wanted = "", migrations = {}, start, parse } = options;
   const foreign = (problem: string, cause?: unknown) => {
@@ -71,13 +72,13 @@ export async function restore<S>(
   let state: S;
   try {
     encoded = migrate ? encode(migrate(decode(data, type))) : { data, type: encode(start).type };
-    state = decodeState(encoded, options);
+    state = decodeState(encoded, options, codec);
   } catch (error) {
     if (!hasCode(error, "invalid")) throw error;
     throw foreign(`is intact, but this build cannot decode it: ${error.detail}`, error);
   }
   const unknown = parse && new UnknownFields((other) => decodeState(other, options));
-  unknown?.find(encoded, state);
+  unknown?.find(encoded, state, codec);
   await verify(state, options).catch((error) => {
     if (!unknown?.exist || !hasCode(error, "invalid")) throw error;
     throw foreign(`has fields that this build does not know, and ${error.detail}`, error);

@@ -3,7 +3,7 @@
 
 // Encodes states: values as JSON, and bytes unchanged.
 
-import { type Bytes, random } from "../base/bytes.js";
+import { type Bytes, equal, random } from "../base/bytes.js";
 import { invalid } from "../base/errors.js";
 
 export const json = "application/json";
@@ -33,17 +33,23 @@ export function decode(data: Uint8Array, type: string): unknown {
   return isJson(type) ? decodeJson(data) : data.slice();
 }
 
+/** The functions `encode` and `decode`, or faster ones with the same results. */
+export interface Codec {
+  encode(state: unknown): Encoded;
+  decode(data: Bytes, type: string): unknown;
+}
+
+/** The codec without a cache. */
+export const plain: Codec = { encode, decode };
+
 /** Reports whether a state is a value, and not bytes. */
 export function isJson(type: string): boolean {
   return type.split(";")[0]?.trim() === json;
 }
 
 /** Reports whether two states have the same bytes. */
-export function isSame({ data: a }: Encoded, { data: b }: Encoded): boolean {
-  if (a === b) return true;
-  if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
-  return true;
+export function isSame(a: Encoded, b: Encoded): boolean {
+  return equal(a.data, b.data);
 }
 
 /** Parses a JSON value. An error calls it `what`. */

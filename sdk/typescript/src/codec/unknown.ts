@@ -8,7 +8,7 @@
 // docs/reference/run.md has the rules.
 
 import { HawserError } from "../base/errors.js";
-import { decodeJson, type Encoded, encode, isJson, isSame, stringify } from "./state.js";
+import { type Codec, decodeJson, type Encoded, encode, isJson, isSame, plain, stringify } from "./state.js";
 
 type Json = Record<string, unknown>;
 type Path = (string | number)[];
@@ -55,10 +55,10 @@ export class UnknownFields {
   }
 
   /** Records the fields of `stored` that `state` lacks. Call it before the program changes the state. */
-  find(stored: Encoded, state: unknown): void {
+  find(stored: Encoded, state: unknown, codec: Codec = plain): void {
     this.#entries = [];
     this.#known.clear();
-    const encoded = attempt(() => encode(state)); // the save reports an error, unless the step replaces the value
+    const encoded = attempt(() => codec.encode(state)); // the save reports an error, unless the step replaces the value
     if (!encoded || !isJson(encoded.type) || !isJson(stored.type) || isSame(encoded, stored)) return;
     const known = decodeJson(encoded.data);
     const found = new Map<unknown, Entry["unknown"]>();

@@ -1,14 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { random, sha256 } from "../base/bytes.js";
+import { type Bytes, random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
 import { type CreateOptions, checkedCreation, checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
 import { type AgentInfo, type Diff, labelFilter, labelHeader, labelsIn, lastSave, type Version } from "../base/version.js";
 import { type Wake, wakeLabels, wakeOf } from "../base/wake.js";
-import { deltaType } from "../codec/delta.js";
+import { apply, deltaType } from "../codec/delta.js";
 import type { IfChanged, Recorded } from "../codec/recorded.js";
-import { cacheLimits, SaveCache } from "../codec/save-cache.js";
+import { isSearchable, SaveCache } from "../codec/save-cache.js";
 import type { StateOptions } from "../codec/schema.js";
 import { decode, type Encoded, encode, json } from "../codec/state.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js";
@@ -63,6 +63,13 @@ export interface LoadOptions<T> {
   default?: T;
 }
 
+/** @internal A version that the reader has, so that the node can send a delta against it. */
+export interface Base {
+  version: number;
+  data: Bytes;
+  sha256: string;
+}
+
 /** Options for waiting for a message. */
 export interface ReceiveOptions {
   /** The maximum wait in ms. Default: no limit. */
@@ -70,6 +77,18 @@ export interface ReceiveOptions {
   /** Cancels the wait. */
   signal?: AbortSignal;
 }
+
+/** @internal Options for `Agent.inbox`. */
+export interface InboxOptions {
+  signal?: AbortSignal | undefined;
+  /** The max number of messages. Default: `maxPage`. */
+  limit?: number;
+  /** Selects only the answers for which `ask` waits. Other messages then end no wait. */
+  answers?: true;
+}
+
+/** @internal The max number of messages that one read of an inbox returns. */
+export const maxPage = 100;
 
 /**
  * A handle to an agent. Each save is conditional on the version that the handle last loaded or
@@ -139,15 +158,15 @@ export class Agent {
 
   /** @internal Remembers the stored bytes of the head version, against which the next save builds its delta. */
   keepBase(state: Encoded["data"] | undefined): void {
-    this.cache.keep(state, this.#maySearch(state?.length ?? 0));
+    this.cache.keep(state, this.maySearch(state?.length ?? 0));
   }
 
   /**
-   * Reports whether searching for a delta against a state of `size` bytes is worth its CPU time. The JSON
+   * @internal Reports whether searching for a delta against a state of `size` bytes is worth its CPU time. The JSON
    * encoder finds some deltas without a search, and those are sent to local nodes too.
    */
-  #maySearch(size: number): boolean {
-    return this.db.sendsDeltas && size >= cacheLimits.minSearched && size <= cacheLimits.maxSearched;
+  protected maySearch(size: number): boolean {
+    return this.db.sendsDeltas && isSearchable(size);
   }
 
   /**
@@ -157,7 +176,7 @@ export class Agent {
   async save(state: unknown, options: SaveOptions = {}): Promise<Version> {
     const { schema = this.known.schema, contentType, overwrite, consume = [], send = [], wake } = options;
     const labels = wake ? { ...options.labels, ...wakeLabels(this.name, wake) } : (options.labels ?? this.keptWake());
-    const encoded = this.cache.encode(state);
+    const encoded = this.cache.encodeForSave(state);
     if (contentType) encoded.type = contentType;
     const messages = {
       consume: Array.from(consume, (message) => message.number),
@@ -206,7 +225,7 @@ export class Agent {
   /** Returns the delta from the previous state, if there is a short one. */
   #delta(state: Encoded["data"], digest: Uint8Array): Delta | undefined {
     const baseSize = this.cache.base?.length ?? 0;
-    const data = this.cache.delta(state, this.#maySearch(baseSize));
+    const data = this.cache.delta(state, this.maySearch(baseSize));
     // Allow time for the full size of both states. Even for a short delta, the node restores the
     // base state and rebuilds the whole new state.
     return data && { data, sha256: digest.toHex(), wait: timeFor(baseSize + state.length) };
@@ -328,16 +347,17 @@ export class Agent {
   }
 
   /** @internal Like `load`, but returns the encoded state. */
-  async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
-    return (await this.#read(options)) as Encoded;
+  async read(options: LoadOptions<unknown> = {}, base?: Base): Promise<Encoded> {
+    return (await this.#read(options, 0, base)) as Encoded;
   }
 
   /** Loads a state. Returns `undefined` instead if the state's version number equals `unless`. */
-  async #read({ version, labels }: LoadOptions<unknown>, unless = 0): Promise<Encoded | undefined> {
-    const query = { version, ...labelFilter(labels) };
+  async #read(options: LoadOptions<unknown>, unless = 0, base?: Base): Promise<Encoded | undefined> {
+    const { version, labels } = options;
+    const query = { version, ...labelFilter(labels), base: base?.version, base_sha256: base?.sha256 };
     const isNewest = version === undefined && Object.keys(labels ?? {}).length === 0;
     const headers: Record<string, string> = unless > 0 ? { "If-None-Match": `"${unless}"` } : {};
-    const responseSize = isNewest && !unless ? this.headSize() : undefined;
+    const responseSize = isNewest && !unless && !base ? this.headSize() : undefined;
     let answer: Answer;
     try {
       answer = await this.db.call("GET", `state/${this.name}`, { query, headers, wait: this.loadTime, responseSize });
@@ -347,16 +367,22 @@ export class Agent {
     }
     if (answer.status === 304) return undefined;
     const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
-    if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
+    const deltaOf = answer.headers.get("Hawser-Content-Type");
+    const isDelta = base !== undefined && answer.headers.get("Content-Type") === deltaType && deltaOf !== null;
+    const data = isDelta ? tryApply(base.data, answer.body) : answer.body;
+    if (!data || digestHeader(await sha256(data)) !== answer.headers.get("Repr-Digest")) {
+      if (isDelta) return this.#read(options, unless); // for a whole state, the node searches for an intact copy
+      throw corrupt(number, this.name);
+    }
     const schema = answer.headers.get("Hawser-Schema") ?? "";
     const stored = labelsIn(answer.headers.get("Hawser-Label"));
     // A rollback to a cut may have returned messages.
     if (isNewest && number !== this.#head && answer.headers.get("Hawser-Resumes")) this.#taken = 0;
-    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body, schema, stored);
+    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), data, schema, stored);
     else if (number === this.#head) this.known.record(number, this.#seen, schema, stored);
     // A program may load through this handle, and save through its claim.
     if (isNewest && this.#claim && this.#claim.head < number) this.#claim.setBase(number, this.#seen, undefined, schema, stored);
-    return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
+    return { data, type: (isDelta ? deltaOf : answer.headers.get("Content-Type")) ?? "" };
   }
 
   /** @internal Returns the size of the newest state, if it is known without a request. */
@@ -517,19 +543,26 @@ export class Agent {
   receive(options?: { signal?: AbortSignal }): Promise<Message>;
   /** Waits for the next message, and returns `undefined` after `timeout`. */
   receive(options: ReceiveOptions): Promise<Message | undefined>;
-  async receive({ timeout = Number.POSITIVE_INFINITY, signal }: ReceiveOptions = {}): Promise<Message | undefined> {
+  async receive(options: ReceiveOptions = {}): Promise<Message | undefined> {
+    return (await this.receiveUpTo(1, options))[0];
+  }
+
+  /** @internal Like `receive`, but returns up to `count` messages, and none after `timeout`. */
+  async receiveUpTo(count: number, { timeout = Number.POSITIVE_INFINITY, signal }: ReceiveOptions): Promise<Message[]> {
     const end = performance.now() + timeout;
-    for (let after = this.#taken; ;) {
+    for (let after = this.#taken, limit = count; ;) {
       const remaining = Math.max(end - performance.now(), 0);
-      const found = await this.inbox(after, Math.min(remaining, longPoll), signal);
-      for (const message of found) {
-        after = message.number;
-        if (answers in message.labels) continue; // skip answers to questions, which Turn.ask handles
-        this.#taken = after;
-        return message;
+      const page = await this.inbox(after, Math.min(remaining, longPoll), { signal, limit });
+      const found = page.filter(({ labels }) => !(answers in labels)).slice(0, count); // Turn.ask handles the answers
+      const last = found.at(-1);
+      if (last) {
+        this.#taken = last.number;
+        return found;
       }
       // Only a read that lasts until the deadline shows that nothing came.
-      if (found.length === 0 && remaining <= longPoll) return undefined;
+      if (page.length === 0 && remaining <= longPoll) return [];
+      after = page.at(-1)?.number ?? after;
+      limit = Math.min(limit + page.length, maxPage);
     }
   }
 
@@ -537,19 +570,20 @@ export class Agent {
    * @internal Returns the oldest messages after the number `after`, waiting up to `ms` if there are
    *   none.
    */
-  async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
-    if (!this.admit && !this.#hasBacklog && !this.beginWait) return this.#readInbox(after, Math.round(ms), { signal });
+  async inbox(after: number, ms: number, options: InboxOptions = {}): Promise<Message[]> {
+    if (!this.admit && !this.#hasBacklog && !this.beginWait) return this.#readInbox(after, Math.round(ms), options);
     // A long poll must hold no place, so a read without a wait comes first.
     const end = performance.now() + ms;
-    const ready = await this.#readInbox(after, 0, { signal, admit: this.admit });
+    const ready = await this.#readInbox(after, 0, options, this.admit);
     const wait = Math.round(end - performance.now());
     if (ready.length > 0 || wait <= 0) return ready;
     const endWait = this.beginWait?.();
-    return this.#readInbox(after, wait, { signal }).finally(endWait);
+    return this.#readInbox(after, wait, options).finally(endWait);
   }
 
-  async #readInbox(after: number, wait: number, call: Pick<Call, "signal" | "admit">): Promise<Message[]> {
-    const answer = await this.db.call("GET", `messages/${this.name}`, { ...call, query: { after, wait_ms: wait }, wait });
+  async #readInbox(after: number, wait: number, options: InboxOptions, admit?: Admit): Promise<Message[]> {
+    const query = { after, wait_ms: wait, limit: options.limit, answers: options.answers && "true" };
+    const answer = await this.db.call("GET", `messages/${this.name}`, { signal: options.signal, admit, query, wait });
     const { messages } = answer.json() as { messages: ConstructorParameters<typeof Message>[0][] };
     this.#hasBacklog = messages.length > 1;
     return messages.map((message) => new Message(message, this.name));
@@ -720,10 +754,19 @@ export class Owned extends Agent {
   }
 
   /** @internal */
-  override async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
+  override async inbox(after: number, ms: number, { signal, ...filter }: InboxOptions = {}): Promise<Message[]> {
     this.check();
     const stop = signal ? AbortSignal.any([signal, this.stop]) : this.stop;
-    return this.hold.detector.during("wait", () => super.inbox(after, ms, stop));
+    return this.hold.detector.during("wait", () => super.inbox(after, ms, { ...filter, signal: stop }));
+  }
+}
+
+/** Applies a delta, and returns `undefined` if it is damaged. */
+function tryApply(base: Bytes, delta: Bytes): Bytes | undefined {
+  try {
+    return apply(base, delta);
+  } catch {
+    return undefined;
   }
 }
 
