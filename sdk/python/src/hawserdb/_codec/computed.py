@@ -49,6 +49,11 @@ def remember(instance: Any) -> None:
         _digests[id(instance)] = {name: _digest(instance, name) for name in names}
 
 
+def count_remembered(cls: type, instances: list[Any]) -> int:
+    """Return the number of weak references that this module has to some instances of a class."""
+    return sum(id(each) in _digests for each in instances) if has_own_constructor(cls) else 0
+
+
 def is_untouched(instance: Any, name: str) -> bool:
     """Report whether a computed value is known to be unchanged since the instance was loaded."""
     digest = _digests.get(id(instance), {}).get(name)

@@ -7,6 +7,9 @@ A snapshot holds a reference to every object in the values. The values are uncha
 container and instance still contains the identical objects in the same order, because all other
 objects are immutable. Equality would not be enough: 1, 1.0 and True are equal, and so are 0.0 and
 -0.0, and dicts whose keys differ in order, but their JSON differs.
+
+A snapshot also knows how many references its objects have from each other and from the snapshot.
+Any further reference shows that other code can still change them.
 """
 
 from __future__ import annotations
@@ -16,11 +19,14 @@ import datetime
 import enum
 import itertools
 import operator
+import sys
 import types
 import uuid
+import weakref
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from .computed import count_remembered
 from .per_class import per_class
 from .plain import is_record
 
@@ -30,6 +36,7 @@ _CONTAINERS = frozenset({dict, list, tuple, set, frozenset})
 _NATIVE = frozenset({dict, list, tuple, str, int, float, bool, type(None)})
 _IMMUTABLE = {bytes, datetime.datetime, datetime.date, datetime.time, datetime.timedelta, uuid.UUID}
 _OPTIONAL = ("__pydantic_extra__", "__pydantic_private__")
+_EMPTY = ()  # the whole process shares this object
 _flatten = itertools.chain.from_iterable
 _dict_of = operator.attrgetter("__dict__")
 
@@ -45,7 +52,7 @@ def _attributes_of(cls: Any) -> tuple[str, ...] | None:
         return ()
     if not hasattr(cls, "__dataclass_fields__"):
         is_model = hasattr(cls, "__pydantic_fields__")
-        return ("__dict__", *_OPTIONAL) if is_model else None
+        return ("__dict__", "__pydantic_fields_set__", *_OPTIONAL) if is_model else None
     members = {name: member for base in cls.__mro__[::-1] for name, member in vars(base).items()}
     slots = [name for name, one in members.items() if isinstance(one, types.MemberDescriptorType)]
     has_descriptors = any(
@@ -139,6 +146,11 @@ def _merge(groups: Iterable[_Instances]) -> list[_Instances]:
     return list(merged.values())
 
 
+def _has_exact_counts() -> bool:
+    """Report whether reference counts are exact, and stay the same during a built-in call."""
+    return sys.implementation.name == "cpython" and sys._is_gil_enabled()
+
+
 def are_identical(these: Iterable[object], those: Iterable[object]) -> bool:
     """Report whether two iterables of the same length yield the same objects."""
     return all(map(operator.is_, these, those, strict=False))
@@ -158,6 +170,8 @@ class Snapshot(NamedTuple):
     instances: list[_Instances]
     is_native: bool
     """Whether the json module can encode the values without conversion."""
+    roots: int
+    """The number of containers and instances among the values themselves."""
 
     @classmethod
     def take(cls, level: list[Any]) -> Snapshot | None:
@@ -170,8 +184,8 @@ class Snapshot(NamedTuple):
         dicts: list[dict[str, Any]] = []
         values: list[Any] = []
         instances: list[_Instances] = []
-        is_native = True
-        for _ in range(MAX_DEPTH):
+        is_native, roots = True, 0
+        for depth in range(MAX_DEPTH):
             kinds = set(map(type, level))
             groups = _instances(level, kinds - _NATIVE - _CONTAINERS)
             if groups is None:
@@ -180,15 +194,16 @@ class Snapshot(NamedTuple):
             if not groups and kinds.isdisjoint(_CONTAINERS):
                 lengths = list(map(len, containers))
                 # Another thread may have resized a container.
-                is_consistent = sum(lengths) == len(members)
-                return (
-                    cls(containers, lengths, members, dicts, values, _merge(instances), is_native)
-                    if is_consistent
-                    else None
-                )
-            found = {id(value): value for value in level if type(value) in _CONTAINERS}.values()
-            mappings = [value for value in found if type(value) is dict]
-            sequences = [value for value in found if type(value) is not dict]
+                if sum(lengths) != len(members):
+                    return None
+                merged = _merge(instances)
+                return cls(containers, lengths, members, dicts, values, merged, is_native, roots)
+            found = {id(value): value for value in level if type(value) in _CONTAINERS}
+            found.pop(id(_EMPTY), None)
+            mappings = [value for value in found.values() if type(value) is dict]
+            sequences = [value for value in found.values() if type(value) is not dict]
+            if depth == 0:
+                roots = len(found) + sum(len(group.objects) for group in groups)
             keys, children, items = (
                 list(_flatten(mappings)),
                 list(_flatten(map(dict.values, mappings))),
@@ -215,6 +230,36 @@ class Snapshot(NamedTuple):
             return False
         return all(map(_Instances.is_current, self.instances))
 
+    def is_exclusive(self) -> bool:
+        """Report whether only the snapshot and one list of its values refer to its objects.
+
+        If :meth:`is_current` is true afterwards, no other code has changed them or ever can.
+        """
+        if not _has_exact_counts():
+            return False
+        objects = [group.objects for group in self.instances]
+        with_dicts = [group.objects for group in self.instances if group.entries is not None]
+        count = len(self.containers) + sum(map(len, objects))
+        # An object has references from its parent, from the copy of the parent's contents, from the
+        # list of its kind, and from the call that counts. The list of the values has no copy.
+        expected = 4 * count - self.roots + len(self.dicts)
+        expected += 2 * sum(map(len, with_dicts))  # a __dict__ has its instance and the call
+        expected += sum(count_remembered(group.cls, group.objects) for group in self.instances)
+        # The sum runs no Python code, so no other thread can move a reference in the meantime.
+        references = itertools.chain(
+            map(sys.getrefcount, itertools.chain(self.containers, *objects)),
+            map(sys.getrefcount, map(_dict_of, _flatten(with_dicts))),
+            map(weakref.getweakrefcount, itertools.chain(self.containers, *objects)),
+        )
+        try:
+            return sum(references) == expected
+        except AttributeError:  # the class of an instance has changed
+            return False
+
+    def classes(self) -> set[type]:
+        """Return the classes of the instances."""
+        return {group.cls for group in self.instances}
+
     def join(self, other: Snapshot) -> Snapshot:
         """Return a snapshot of the values of both snapshots."""
         return Snapshot(
@@ -225,6 +270,7 @@ class Snapshot(NamedTuple):
             self.values + other.values,
             _merge(self.instances + other.instances),
             self.is_native and other.is_native,
+            self.roots + other.roots,
         )
 
     def references(self) -> int:

@@ -17,7 +17,7 @@ from __future__ import annotations
 import dataclasses
 import itertools
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from . import loss as _loss
@@ -26,7 +26,7 @@ from . import state as _state
 from .delta import Copy
 from .hints import Hint
 from .identity import Snapshot, are_identical
-from .shape import Shape, shape_of
+from .shape import Shape, is_pure, shape_of
 
 MIN_SIZE = 4 << 10  # bytes of JSON below which encoding a value is cheaper than tracking it
 BLOCK_SIZE = 32 << 10  # bytes of JSON that a block should not exceed
@@ -34,6 +34,7 @@ BLOCK_SIZE = 32 << 10  # bytes of JSON that a block should not exceed
 FIRST_ITEMS, MAX_ITEMS = 16, 4096
 MAX_FIELDS, MAX_DEPTH = 64, 4  # limits of records
 OVERHEAD = 512  # approximate bytes of memory for a block or a field
+OBJECT_SIZE = 56  # approximate bytes of decoded objects for each reference in a snapshot
 
 
 class _Block(NamedTuple):
@@ -87,11 +88,15 @@ def encode(
     """
     cls = kind or _state.kind_of(state)
     writer = _Writer(previous)
-    layout = writer.write(state, shape_of(cls) if type(state) is cls else None, layout, 0, 0)
-    data = b"".join(writer.parts)
+    data, layout = writer.write_state(state, cls, layout)
     if not _is_lossless(state, data, layout, cls, writer):
         _state.check(state, data, kind)  # it decides, and its error has the path
     return data, layout, writer.copies
+
+
+def encode_unchecked(state: Any, previous: bytes, layout: Layout, kind: Any = None) -> bytes:
+    """Return the JSON that :func:`encode` returns, also if the state would lose data."""
+    return _Writer(previous).write_state(state, kind or _state.kind_of(state), layout)[0]
 
 
 def _is_lossless(state: Any, data: bytes, layout: Layout, cls: Any, writer: _Writer) -> bool:
@@ -144,6 +149,11 @@ class _Writer:
         """The shape, the items and the JSON of each new block that has a shape."""
         self._previous = memoryview(previous)
         self._size = 0
+
+    def write_state(self, state: Any, cls: Any, old: Layout | None) -> tuple[bytes, Layout]:
+        """Write a state that is decoded as ``cls``, and return its JSON and its layout."""
+        layout = self.write(state, shape_of(cls) if type(state) is cls else None, old, 0, 0)
+        return b"".join(self.parts), layout
 
     def write(
         self, value: Any, shape: Shape | None, old: Layout | None, old_start: int, depth: int
@@ -402,6 +412,52 @@ def _decode_block(inner: bytes, brackets: bytes, shape: Shape | None) -> _Block:
     # The JSON of items that their class has normalized must not be copied.
     is_same = shape is None or shape.is_json or shape.encode(value) == text
     return _Block(members, Snapshot.take(members) if is_same else None, len(inner), is_decoded=True)
+
+
+def without_shared(layout: Layout) -> Layout:
+    """Forget the items that other code refers to, so that :func:`decode` creates them again."""
+    return _retain(layout, lambda snapshot, _: snapshot.is_exclusive())
+
+
+def without_impure(layout: Layout) -> Layout:
+    """Forget the items that code of the program has helped to decode.
+
+    That code may read a clock or a global variable, so a later load could give other items.
+    """
+
+    def has_no_code(snapshot: Snapshot, shape: Shape | None) -> bool:
+        return (shape is None or shape.is_pure) and all(map(is_pure, snapshot.classes()))
+
+    return _retain(layout, has_no_code)
+
+
+def _retain(layout: Layout, keeps: Callable[[Snapshot, Shape | None], bool]) -> Layout:
+    """Return a layout that has only the items of the decoded blocks that ``keeps`` accepts."""
+    if isinstance(layout, _Small):
+        return layout
+    if isinstance(layout, _Record):
+        fields = {key: (at, _retain(field, keeps)) for key, (at, field) in layout.fields.items()}
+        return _Record(fields, layout.size)
+    blocks = [
+        block
+        if block.is_decoded and block.snapshot and keeps(block.snapshot, layout.shape)
+        else _Block([], None, block.size)
+        for block in layout.blocks
+    ]
+    return layout._replace(blocks=blocks)
+
+
+def objects_size(layout: Layout) -> int:
+    """Return the approximate bytes that a layout uses, with the items that it refers to."""
+    if isinstance(layout, _Record):
+        return sum(OVERHEAD + objects_size(field) for _, field in layout.fields.values())
+    if isinstance(layout, _Small):
+        return 0
+    snapshots = [(block, block.snapshot) for block in layout.blocks if block.snapshot]
+    return OVERHEAD * len(layout.blocks) + sum(
+        block.size + OBJECT_SIZE * (len(block.members) + snapshot.references())
+        for block, snapshot in snapshots
+    )
 
 
 def memory(layout: Layout) -> int:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import hashlib
 import os
 import threading
@@ -41,6 +42,8 @@ class _Hashed(NamedTuple):
     size: int
     sha256: hashlib._Hash
     """The unfinished hash of the first size bytes of data."""
+    digest: bytes
+    """The hash of all of data."""
 
 
 class SaveCache:
@@ -68,6 +71,33 @@ class SaveCache:
     def forget_objects(self) -> None:
         """Release the objects of the last encoded state, which the next state does not share."""
         self._encoded = None
+
+    def forget_shared(self) -> None:
+        """Release the objects that other code refers to, so that :meth:`decode` returns none."""
+        if last := self._encoded:
+            self._encoded = last._replace(layout=_layout.without_shared(last.layout))
+
+    def detach(self) -> SaveCache:
+        """Clear the cache, and return a running one with the parts that a later claim can use."""
+        kept, last, hashed = SaveCache(), self._encoded, self._hashed
+        kept.is_running, kept.base = True, self.base
+        data = kept.base[1]
+        if last and data and last.data is data:
+            kept._encoded = _Encoded(data, _layout.without_impure(last.layout), last.kind)
+        if hashed and hashed.data is data:
+            kept._hashed = hashed
+        self.clear()
+        return kept
+
+    def objects_size(self) -> int:
+        """Return the approximate bytes that :meth:`forget_objects` would free."""
+        last = self._encoded
+        return _layout.objects_size(last.layout) if last else 0
+
+    def has_encoded(self, data: bytes, kind: Any) -> bool:
+        """Report whether ``data`` is the last result of :meth:`encode`, for the class ``kind``."""
+        last = self._encoded
+        return last is not None and last.data is data and bool(data) and last.kind is kind
 
     def _fits(self, data: bytes) -> bool:
         return self.is_running or len(data) <= MAX_STATE
@@ -98,13 +128,21 @@ class SaveCache:
             self._account()
         return data, _state.JSON
 
+    def preview(self, state: Any, kind: Any = None) -> bytes:
+        """Return the same data as ``_state.encode``, and leave the cache unchanged."""
+        last = self._encoded
+        if last and last.data and last.kind is kind and not isinstance(state, _state.BINARY):
+            with contextlib.suppress(*ENCODING_ERRORS):  # the error below names the path
+                return _layout.encode_unchecked(state, last.data, last.layout, kind)
+        return _state.encode(state)[0]
+
     def decode(self, data: bytes, kind: Any = None) -> Any:
         """Decode a JSON state, as an instance of ``kind`` if that is given.
 
         If it is the last result of :meth:`encode`, reuse the unchanged items of the last result.
         """
         last = self._encoded
-        if last is None or last.data is not data or not data or last.kind is not kind:
+        if last is None or not self.has_encoded(data, kind):
             return _state.decode(data, _state.JSON, kind)
         state, layout = (
             _layout.decode_as(data, last.layout, kind)
@@ -121,6 +159,8 @@ class SaveCache:
         The hash resumes where the previous state began to differ from its predecessor.
         """
         last, view = self._hashed, memoryview(data)
+        if last and last.data is data:
+            return last.digest
         if len(data) < MIN_RESUMED or not self._fits(data) or not self.base[1]:
             return hashlib.sha256(data).digest()
         same = _delta.common_prefix(last.data if last else self.base[1], data)
@@ -128,10 +168,12 @@ class SaveCache:
             (last.size, last.sha256.copy()) if last and last.size <= same else (0, hashlib.sha256())
         )
         sha256.update(view[done:same])
-        self._hashed = _Hashed(data, same, sha256.copy())
-        self._account()
+        unfinished = sha256.copy()
         sha256.update(view[same:])
-        return sha256.digest()
+        digest = sha256.digest()
+        self._hashed = _Hashed(data, same, unfinished, digest)
+        self._account()
+        return digest
 
     def delta(
         self, head: int, data: bytes, *, may_search: bool, hints: Sequence[tuple[int, int]] = ()

@@ -45,11 +45,17 @@ class StateSchema:
         return _state.decode(data, self.content_type, self.kind)
 
     def restore(
-        self, agent: str, version: Version | Format, data: bytes, migrations: Migrations
+        self,
+        agent: str,
+        version: Version | Format,
+        data: bytes,
+        migrations: Migrations,
+        decode_own: Callable[[], Any] | None = None,
     ) -> tuple[bytes, Any, UnknownFields]:
         """Migrate and validate the data of a version.
 
         Return the migrated data, the state that the check has seen, and its unknown fields.
+        ``decode_own`` decodes the data if this process has encoded it, so that no field is unknown.
 
         Raises:
             Invalid: The program's check rejects a state that this build fully understands.
@@ -70,13 +76,15 @@ class StateSchema:
             )
         try:
             if version.schema != self.schema:
+                decode_own = None
                 migrated = migrations[version.schema](_state.decode(data, version.content_type))
                 data, _ = _state.encode_state(migrated)
-            state = self.decode(data)
+            state = decode_own() if decode_own else self.decode(data)
         except Invalid as error:
             raise foreign(f"is intact, but this build cannot decode it: {error}") from error
         unknown = UnknownFields(self.kind)
-        unknown.find(data, state)
+        if not decode_own:
+            unknown.find(data, state)
         try:
             self.verify(state)
         except Invalid as error:

@@ -14,6 +14,7 @@ import functools
 import importlib
 import json
 import typing
+from collections.abc import Callable
 from typing import Any
 
 from . import plain as _plain
@@ -30,6 +31,8 @@ _MODEL_HOOKS = (
     "model_validate",
     "model_validate_json",
 )
+# The keys of a pydantic schema with which a value depends on more than its JSON.
+_SCHEMA_HOOKS = ("post_init", "custom_init", "serialization_exclude", "serialization_exclude_if")
 Fields = dict[str, tuple[Any, "Shape | None"]]
 
 
@@ -74,6 +77,11 @@ class Shape:
         return importlib.import_module("pydantic").TypeAdapter(
             hint[self._annotation], config=self._model.model_config
         )
+
+    @functools.cached_property
+    def is_pure(self) -> bool:
+        """Whether the models around this place add no code of the program to :meth:`decode`."""
+        return not (self._model and _has_node(self._adapter.core_schema, _is_hook, set()))
 
     def may_split(self) -> bool:
         """Report whether the type is a container or a model that pydantic can convert by itself."""
@@ -172,6 +180,14 @@ def shape_of(cls: Any) -> Shape:
     return Shape(cls)
 
 
+@per_class
+def is_pure(cls: Any) -> bool:
+    """Report whether the JSON alone determines a decoded instance of a dataclass or a model."""
+    if _is_simple_model(cls):
+        return not _has_node(cls.__pydantic_core_schema__, _is_hook, set())
+    return _is_simple_dataclass(cls)
+
+
 def _is_json(option: Option) -> bool:
     """Report whether a type consists of dicts with string keys, lists, scalars and Any."""
     return option.cls in (object, dict, list, str, int, float, bool, type(None)) and all(
@@ -209,7 +225,7 @@ def _is_simple_model(cls: Any) -> bool:
         or decorators.validators
         or decorators.model_serializers
         or cls.model_config.get("json_encoders")
-        or _reads_other_fields(cls.__pydantic_core_schema__, set())
+        or _has_node(cls.__pydantic_core_schema__, _reads_other_fields, set())
         or any(
             field.validation_alias not in (None, keys[name])
             and (
@@ -221,16 +237,26 @@ def _is_simple_model(cls: Any) -> bool:
     )
 
 
-def _reads_other_fields(schema: Any, seen: set[int]) -> bool:
-    """Report whether a schema has a validator with the argument ``info``."""
+def _has_node(schema: Any, matches: Callable[[dict[str, Any]], bool], seen: set[int]) -> bool:
+    """Report whether a pydantic schema contains a node that matches."""
     if not isinstance(schema, (dict, list, tuple)) or id(schema) in seen:
         return False
     seen.add(id(schema))
     if isinstance(schema, dict):
-        return schema.get("type") == "with-info" or any(
-            _reads_other_fields(item, seen) for item in schema.values()
-        )
-    return any(_reads_other_fields(item, seen) for item in schema)
+        return matches(schema) or any(_has_node(item, matches, seen) for item in schema.values())
+    return any(_has_node(item, matches, seen) for item in schema)
+
+
+def _reads_other_fields(node: dict[str, Any]) -> bool:
+    """Report whether a node is a validator with the argument ``info``."""
+    return node.get("type") == "with-info"
+
+
+def _is_hook(node: dict[str, Any]) -> bool:
+    """Report whether a node calls a function of the program, or omits a field."""
+    kind = node.get("type")
+    is_function = isinstance(kind, str) and kind.startswith("function-")
+    return is_function or any(node.get(key) for key in _SCHEMA_HOOKS)
 
 
 @per_class
