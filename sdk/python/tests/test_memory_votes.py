@@ -19,7 +19,7 @@ from test_votes import LONG, credits_of, pay, wallet
 from wait import until
 
 from hawserdb import Aborted, Done, Hawser, HawserError, OutcomeUnknown, testing
-from hawserdb._agents import served_votes, vote_session
+from hawserdb._agents import kept_states, vote_session
 from hawserdb._agents import transact as initiator
 from hawserdb._base.errors import from_problem
 from hawserdb._tasks.calls import in_thread
@@ -289,7 +289,7 @@ def test_a_served_agent_votes_without_a_claim_and_is_loaded_again_after_a_step(
 
 
 def test_a_worker_caches_a_limited_number_of_states(hawser, agent, client, monkeypatch):
-    monkeypatch.setattr(served_votes, "MAX_CACHED", served_votes.MIN_COST)
+    monkeypatch.setattr(kept_states, "MAX_BYTES", kept_states.MIN_COST)
     first, second = accounts(hawser, agent.name, 2)
     with serving(client, agent.name):
         for account in (first, second, second, second, first):

@@ -21,6 +21,7 @@ from wait import until
 
 import hawserdb
 from hawserdb import AsyncHawser, Done, Hawser, Invalid, NotFound, probe
+from hawserdb._agents import worker
 from hawserdb._store.message import ANSWERS
 from hawserdb._tasks.calls import in_thread
 from hawserdb._workers.queue import Claimer
@@ -88,6 +89,7 @@ def test_agents_whose_messages_do_not_fit_into_the_grant_are_claimed_once(
     monkeypatch.setattr(
         Claimer, "claim", lambda *args: grants.extend(found := claim(*args)) or found
     )
+    monkeypatch.setattr(worker, "MAX_GRANTED", 256 << 10)
     for chat in chats:
         chat.save(["x" * 250_000], wake=(agent.name, HOUR))
         chat.send(1)

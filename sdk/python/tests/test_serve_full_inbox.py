@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import json
 import threading
+import types
 
 import aged
 import pytest
@@ -17,7 +19,7 @@ from test_serve import HOUR, TTL, serving
 from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser
-from hawserdb._agents import full_inbox, worker
+from hawserdb._agents import full_inbox, serve, worker
 from hawserdb._workers.queue import Claimer
 
 pytestmark = pytest.mark.usefixtures("long_leases")
@@ -84,6 +86,25 @@ def give_up_at_stop(monkeypatch):
     monkeypatch.setattr(full_inbox.FullInboxes, "stop", lambda inboxes, _: stop(inboxes, 0))
 
 
+@pytest.fixture
+def given_up(monkeypatch):
+    """The agents whose steps were given up."""
+    names, postpone = [], worker.postpone
+
+    def record(own, *args, inbox=None):
+        postpone(own, *args, inbox=inbox)
+        if inbox:
+            names.append(own.name)
+
+    monkeypatch.setattr(worker, "postpone", record)
+    return names
+
+
+def waiting_for_inbox(hawser, prefix):
+    found = hawser.call("GET", "waiting", query={"prefix": prefix}).json()["waiting"]
+    return [one for one in found if one["kind"] == "inbox"]
+
+
 def count_waits(monkeypatch):
     waits, join = collections.Counter(), full_inbox.FullInboxes.join
 
@@ -147,7 +168,7 @@ def test_beyond_the_allowance_a_save_waits_for_a_foreign_recipient(hawser, agent
 
 
 def test_beyond_the_allowance_a_save_yields_to_a_served_recipient(
-    hawser, agent, monkeypatch, caplog
+    hawser, agent, monkeypatch, caplog, given_up
 ):
     monkeypatch.setattr(worker, "MAX_ASKING", 1)
     monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
@@ -164,7 +185,7 @@ def test_beyond_the_allowance_a_save_yields_to_a_served_recipient(
         crew.step(turn)
 
     with hub.claim(ttl=TTL) as own, serving(hawser, agent.name, step, concurrency=1) as stop:
-        until(lambda: len(crew.steps) == SENDERS and max(crew.steps.values()) > 1)
+        until(lambda: len(crew.steps) == SENDERS and given_up)
         drain(own, 2 * SENDERS)
         until(crew.is_done)
         stop.set()
@@ -204,22 +225,124 @@ def test_a_save_frees_the_limit_that_its_recipient_waits_for(hawser, agent, monk
     assert hub.load() == ["finding"]
 
 
-@pytest.mark.usefixtures("give_up_at_stop")
-def test_a_step_is_postponed_for_as_long_as_the_inbox_has_been_full(hawser, agent, monkeypatch):
+def test_a_step_is_not_repeated_while_the_hub_is_down(hawser, agent, monkeypatch, given_up):
     monkeypatch.setattr(worker, "MAX_ASKING", 1)
-    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0.01)
-    delays, postpone = collections.defaultdict(list), worker.postpone
-    monkeypatch.setattr(
-        worker,
-        "postpone",
-        lambda own, delay: delays[own.hold].append(delay) or postpone(own, delay),
-    )
-    hub = hawser.agent(agent.name + "/hub")
+    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
+    hub, other = hawser.agent(agent.name + "/hub"), hawser.agent(agent.name + "/other")
     fill(hawser, hub.name)
     crew = Crew(hawser, agent.name, hub.name)
-    with hub.claim(ttl=TTL), serving(hawser, agent.name, crew.step, concurrency=1):
-        until(lambda: any(max(of_claim, default=0) >= 1 for of_claim in list(delays.values())))
-    assert {of_claim[0] for of_claim in delays.values()} == {0}  # no failure is counted
+
+    def step(turn):
+        return turn.receive() if turn.agent.name == other.name else crew.step(turn)
+
+    with hub.claim(ttl=TTL) as own, serving(hawser, agent.name, step, concurrency=1) as stop:
+        until(lambda: len(given_up) == SENDERS - 1)
+        until(lambda: len(waiting_for_inbox(hawser, agent.name)) == SENDERS - 1)
+        other.send("go", create=True)  # a sender that is due would come first
+        until(lambda: not other._inbox(0, 0))
+        assert set(crew.steps.values()) == {1}
+        drain(own, 2 * SENDERS)
+        until(crew.is_done)
+        stop.set()
+    crew.check(last_payloads(hub))
+    assert crew.steps.total() == 2 * SENDERS - 1
+
+
+@pytest.mark.parametrize("stored_votes", [False, True])
+def test_a_waiting_save_gives_way_to_a_transaction(hawser, agent, monkeypatch, stored_votes):
+    monkeypatch.setattr(full_inbox, "VOTE_TIME", 0)
+    waits, steps = count_waits(monkeypatch), []
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    agent.send("go", create=True)
+
+    def step(turn):
+        steps.append(turn.receive().json())
+        turn.state.append("sent")
+        turn.send(hub.name, "report")
+
+    def prepare(state, request):
+        state.append(request.json())
+
+    with serving(hawser, agent.name, step, prepare=prepare, stored_votes=stored_votes):
+        until(lambda: waits.total() >= 2)
+        assert steps == ["go"]
+        for n in range(3):
+            hawser.transact({agent.name: n}, timeout=TTL)
+        assert steps == ["go"]
+        drain(hub, 1)
+        until(lambda: not agent._inbox(0, 0))
+    assert agent.load() == [0, 1, 2, "sent"]
+    assert last_payloads(hub) == ["report"]
+
+
+@pytest.mark.parametrize("is_served", [False, True])
+def test_a_save_within_a_step_leaves_its_slot_only_to_its_recipient(
+    hawser, agent, monkeypatch, is_served
+):
+    waits = count_waits(monkeypatch)
+    hub = hawser.agent(agent.name + ("/hub" if is_served else "-hub"))
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+
+    def step(turn):
+        crew.step(turn)
+        turn.save()
+
+    with hub.claim(ttl=TTL) as own, serving(hawser, agent.name, step, concurrency=1) as stop:
+        until(lambda: len(waits) == SENDERS if is_served else waits.total() >= 3)
+        assert len(crew.steps) == (SENDERS if is_served else 1)
+        drain(own, 2 * SENDERS)
+        until(crew.is_done)
+        stop.set()
+    crew.check(last_payloads(hub))
+
+
+def test_a_claim_runs_no_further_step_after_a_wait(hawser, agent, monkeypatch):
+    monkeypatch.setattr(serve, "TIME_SLICE", TTL)
+    waits, fences = count_waits(monkeypatch), []
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    for _ in range(2):
+        agent.send("go", create=True)
+
+    def step(turn):
+        fences.append(turn.agent.hold.fence)
+        turn.send(hub.name, turn.receive().json())
+
+    with serving(hawser, agent.name, step):
+        until(waits.total)
+        drain(hub, 2)
+        until(lambda: not agent._inbox(0, 0))
+    assert len(set(fences)) == len(fences) == 2
+
+
+@pytest.mark.parametrize("habit", ["asks", "sends_to_itself"])
+def test_a_busy_hub_gets_all_messages(hawser, agent, monkeypatch, habit):
+    monkeypatch.setattr(worker, "MAX_ASKING", 2)
+    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
+    hub, payloads = hawser.agent(agent.name + "/hub"), []
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+
+    def step(turn):
+        if turn.agent.name != hub.name:
+            message = turn.receive()
+            return turn.answer(message, "yes") if message.json() == "sure?" else crew.send(turn)
+        turn.state.extend(filter(None, (message.json() for message in iter(turn.receive, None))))
+        if habit == "sends_to_itself" and len(payloads) < 3:
+            payloads.append(turn.send(hub.name, None))
+        if habit == "asks" and turn.state:
+            payloads.append(turn.ask(turn.state[-1][0], "sure?").json())
+        return None
+
+    with contextlib.ExitStack() as stack:
+        with hub.claim(ttl=TTL):
+            stack.enter_context(serving(hawser, agent.name, step, concurrency=1))
+            until(lambda: len(crew.steps) == SENDERS)
+        until(lambda: crew.is_done() and not hub._inbox(0, 0))
+    crew.check(hub.load())
+    assert payloads
 
 
 @pytest.mark.usefixtures("give_up_at_stop")
@@ -375,17 +498,34 @@ def test_a_save_with_an_unknown_outcome_gets_an_extra_place(hawser, agent, monke
 
 
 @pytest.mark.usefixtures("give_up_at_stop")
-def test_a_save_that_keeps_its_slot_for_too_long_fails(hawser, agent, monkeypatch, caplog):
+def test_a_save_that_keeps_its_slot_for_too_long_is_given_up(
+    hawser, agent, monkeypatch, caplog, given_up
+):
     monkeypatch.setattr(worker, "MAX_ASKING", 1)
     monkeypatch.setattr(full_inbox, "MAX_BLOCKED", 0)
     hub = hawser.agent(agent.name + "-hub")
     fill(hawser, hub.name)
     crew = Crew(hawser, agent.name, hub.name)
     with serving(hawser, agent.name, crew.step, concurrency=1):
-        until(lambda: len(crew.steps) == SENDERS and max(crew.steps.values()) > 1)
-        first = next(iter(crew.steps))
-        assert f"{first!r} will retry" not in caplog.text  # it has no slot
-    assert f"the inbox of {hub.name!r} has stayed full" in caplog.text
+        until(lambda: len(given_up) == SENDERS - 1)
+        assert next(iter(crew.steps)) not in given_up  # it has no slot
+    assert "will retry" not in caplog.text
+
+
+def test_a_save_keeps_its_slot_while_its_served_recipient_makes_progress(monkeypatch):
+    clock = [100.0]
+    monkeypatch.setattr(full_inbox, "now", lambda: clock[0])
+    monkeypatch.setattr(full_inbox, "with_jitter", lambda *_, **__: 2)
+    inboxes = full_inbox.FullInboxes("crew")
+    slot = full_inbox.Slot(None, None, lambda: False, inboxes)
+    wait = full_inbox.InboxWait(types.SimpleNamespace(_lost=None), slot, [], None, is_last=True)
+    wait._full, wait._began_at = "crew/hub", 100
+    inboxes.join(wait, "crew/hub", 1, is_refused=True)
+    deadlines = [wait._deadline(is_served=True)]
+    for clock[0] in (101, 109):
+        inboxes.found_space("crew/hub")
+        deadlines.append(wait._deadline(is_served=True))
+    assert deadlines == [102, 103, 100 + full_inbox.MAX_BLOCKED_SERVED]
 
 
 def test_a_save_does_not_wait_for_its_own_inbox(hawser, agent, caplog):

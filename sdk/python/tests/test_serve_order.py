@@ -109,9 +109,9 @@ def test_an_answer_that_arrived_in_time_wins_although_the_asker_was_paused(
     def step(turn):
         read = turn.agent._await_inbox
 
-        async def pause(after, wait):
+        async def pause(after, wait, **options):
             if not wait:
-                return await read(after, wait)
+                return await read(after, wait, **options)
             hawser.run(other.name, answer, start=[])
             monkeypatch.setattr(question, "now", lambda: float("inf"))
             return []  # the response from before the answer

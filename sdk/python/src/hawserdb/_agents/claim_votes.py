@@ -15,7 +15,7 @@ from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait
 from .stored_votes import StoredVotes
 from .vote_chain import Base, Chain
-from .vote_session import Link, Mail, Mailbox
+from .vote_session import Link, LinkMail, Mail, Mailbox
 from .votes import Voter
 
 
@@ -131,7 +131,8 @@ class ClaimVotes:
             case "ask" | "done" | "void" if self._link:
                 if self._is_in_round and message["type"] != "ask":
                     self._result_at = message["machine_time"]
-                if states := chain.handle(self._link, message):
+                states = chain.handle(self._link, message)
+                if states and message["type"] == "done":
                     voter.commit(states, message["version"], message["seen"], voter.own._known.wake)
             case "ready":
                 self._is_ready = True
@@ -144,13 +145,13 @@ class ClaimVotes:
             case "opened" | "closed" | "unsupported":
                 self._change_link(message)
 
-    def _change_link(self, message: Mail) -> None:
+    def _change_link(self, message: LinkMail) -> None:
         chain = self._chain
         chain.asks.clear()
-        self._link = message.get("link")
+        self._link = message["link"]
         self._is_supported = message["type"] != "unsupported"
         if self._link:
-            self._mailbox.send(self._link, {"type": "attach", "open": chain.open_votes()})
+            self._mailbox.attach(self._link, chain.open_votes())
             return
         self._is_ready = True  # an outage of the session must not stop the steps
         if chain.votes and not self._is_supported:

@@ -4,18 +4,18 @@
 """Lets a served save wait for space in an inbox, without blocking the inbox's own agent.
 
 A worker's saves for one inbox take turns. If each had its own backoff, hundreds of refused requests
-per second would take the CPU time that the recipient needs.
+per second would take the CPU time that the recipient needs. A step whose save keeps other work
+waiting is given up. The node then holds its agent back until the inbox has room.
 """
 
 from __future__ import annotations
 
 import collections
 import contextlib
-import enum
 import logging
 import math
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -24,7 +24,8 @@ from .._base.jitter import with_jitter
 from .._base.monotonic import now
 from .._base.spelling import normalize
 from .._store.agent import Owned
-from .._tasks.waits import Wait
+from .._tasks.waits import Notifier, Wait
+from .votes import Voter
 
 log = logging.getLogger("hawserdb")
 
@@ -32,11 +33,11 @@ MIN_PAUSE, MAX_PAUSE = 0.25, 3.0  # seconds between two attempts at an inbox tha
 # The min seconds for which a save keeps a slot that its recipient may need. Giving up at once
 # would repeat the steps as fast as the worker can run them.
 SLOT_TIME = 1.0
-# The max seconds for which a save keeps its slot.
-MAX_BLOCKED = 120.0
+# The max seconds for which a save keeps its slot, if the worker serves the recipient, and if not.
+MAX_BLOCKED_SERVED, MAX_BLOCKED = 10.0, 120.0
+VOTE_TIME = 2.0  # max seconds for which a save keeps a transaction waiting
 STOP_MARGIN = 1.0  # seconds of the grace period that are left to release the agents
 GROWTH = 8  # consecutive successes after which one more save may be in flight
-MAX_POSTPONEMENT = 60  # seconds
 LOG_INTERVAL = 60.0  # min seconds between two warnings of a worker
 
 
@@ -46,8 +47,6 @@ class StepGivenUp(HawserError):
     code = "overloaded"
     retry = "backoff"
     reason_code = "inbox_full"
-    delay = 0
-    """The seconds after which the step should be repeated."""
 
 
 class Slot(NamedTuple):
@@ -64,15 +63,6 @@ class Slot(NamedTuple):
     inboxes: FullInboxes
 
 
-class _Outcome(enum.Enum):
-    """The reason for which a save has stopped waiting."""
-
-    TURN = enum.auto()
-    YIELDS_SLOT = enum.auto()  # the recipient may need the slot, or waits for the agent's limit
-    STOPPED = enum.auto()  # the grace period is about to end
-    BLOCKED = enum.auto()  # MAX_BLOCKED has passed
-
-
 @dataclass
 class _Queue:
     """The saves that wait for one inbox. The first may try again at ``next_at``."""
@@ -81,7 +71,7 @@ class _Queue:
     pause: float = MIN_PAUSE
     turns: int = 0  # the saves that may try without a pause
     successes: int = 0  # since the last refusal
-    full_since: float = field(default_factory=now)  # the queue's start, or its last success
+    succeeded_at: float = -math.inf
     saves: collections.deque[InboxWait] = field(default_factory=collections.deque)
 
 
@@ -134,14 +124,10 @@ class FullInboxes:
                 return math.inf
             return 0 if queue.turns else queue.next_at - now()
 
-    def postponement(self, full: str) -> int:
-        """Return the seconds until a step that was given up is repeated.
-
-        The delay grows while no save succeeds, so that a recipient that has stopped does not keep
-        the slots busy with repeated steps.
-        """
+    def succeeded_at(self, full: str) -> float:
+        """Return the time at which an inbox last had room for a waiting save."""
         with self._lock:
-            return int(min(now() - self._queues[full].full_since, MAX_POSTPONEMENT))
+            return self._queues[full].succeeded_at
 
     def leave(self, save: InboxWait, full: str) -> None:
         """Remove a save from its queue. If its turn has come, that turn is used up."""
@@ -168,7 +154,7 @@ class FullInboxes:
             queue = self._queues.get(full)
             if not queue:
                 return
-            queue.full_since = now()
+            queue.succeeded_at = now()
             queue.successes += 1
             queue.turns += 1 if queue.successes % GROWTH else 2
             queue.next_at, queue.pause = now() + with_jitter(MIN_PAUSE), MIN_PAUSE
@@ -200,19 +186,40 @@ class FullInboxes:
 
 
 class InboxWait(contextlib.ExitStack):
-    """The pauses between the attempts of one save. Leaving its block takes the slot back."""
+    """The pauses between the attempts of one save. Leaving its block takes the slot back.
 
-    def __init__(self, own: Owned, slot: Slot, recipients: Sequence[str]) -> None:
+    Without ``is_last``, the step continues after the save.
+    """
+
+    def __init__(
+        self,
+        own: Owned,
+        slot: Slot,
+        recipients: Sequence[str],
+        voter: Voter | None,
+        *,
+        is_last: bool,
+    ) -> None:
         super().__init__()
         self._own, self._slot, self._recipients = own, slot, recipients
+        self._voter, self._is_last = voter, is_last
         self._inboxes = slot.inboxes
         self._full = ""  # the recipient of the last wait
         self._pause = MIN_PAUSE
         self._has_slot = True
         self._must_free_limit = False
-        self._overdue_at = math.inf  # from then on, a served recipient may have the slot
-        self._blocked_at = math.inf
+        self._began_at = math.inf
+        self._slot_time = with_jitter(SLOT_TIME, low=1, high=3)
         self._wait = Wait()
+
+    @property
+    def has_waited(self) -> bool:
+        """Whether the save has waited for an inbox."""
+        return bool(self._full)
+
+    @property
+    def _is_overdue(self) -> bool:
+        return now() >= self._began_at + self._slot_time
 
     def wake(self) -> None:
         """Make the save check its conditions again. Any thread may call this method."""
@@ -229,7 +236,6 @@ class InboxWait(contextlib.ExitStack):
         Otherwise new saves would take all the space.
 
         Raises:
-            StepGivenUp: The recipient may need this save's slot.
             OwnershipLost: The claim has ended.
         """
         others = [name for name in self._recipients if name != self._own.name]
@@ -240,80 +246,93 @@ class InboxWait(contextlib.ExitStack):
         """Wait before the next attempt.
 
         Raises:
-            StepGivenUp: The grace period is about to end, or the recipient may need the slot or
-                the agent's limit.
+            StepGivenUp: The grace period is about to end, or other work needs the slot, the
+                agent's limit or the agent's vote.
             OwnershipLost: The claim has ended.
-            HawserError: The refusal, if the inbox is the agent's own, which no wait can empty, or
-                after ``MAX_BLOCKED``.
+            HawserError: The refusal, if the inbox is the agent's own, which no wait can empty.
         """
         full = refusal._recipient
         if not full or full == self._own.name:
             raise refusal
         if full != self._full:
             self.pass_turn()
-        self._must_free_limit = refusal._holds_limit and now() >= self._overdue_at
+        self._must_free_limit = refusal._holds_limit and self._is_overdue
         await self._queue_for(full, refusal)
 
     async def _queue_for(self, full: str, refusal: HawserError | None) -> None:
-        """Wait in a queue. Without a refusal, a save gets one attempt before a stop or failure."""
+        """Wait in a queue. Without a refusal, a save gets one attempt before it is given up."""
         if not self._full:
             self._begin(full)
         self._full = full
         self._inboxes.join(self, full, self._pause, is_refused=refusal is not None)
         self._pause = min(2 * self._pause, MAX_PAUSE)
         try:
-            outcome = await self._await_turn()
-            if outcome is _Outcome.YIELDS_SLOT or (refusal and outcome is _Outcome.STOPPED):
+            if not await self._await_turn() and refusal:
                 end = StepGivenUp(f"the inbox of {full!r} is full; the step will be repeated")
-                end.delay = 0 if self._slot.is_stopped() else self._inboxes.postponement(full)
+                end._inbox = refusal._inbox
                 raise end
-            if refusal and outcome is _Outcome.BLOCKED:
-                refusal.detail = f"the inbox of {full!r} has stayed full: {refusal.detail}"
-                raise refusal
         finally:
             self._inboxes.set_in_slot(self, has_slot=False)
             self._inboxes.leave(self, full)
 
     def _begin(self, full: str) -> None:
         hold = self._own.hold
-        self._overdue_at = now() + with_jitter(SLOT_TIME, low=1, high=3)
-        self._blocked_at = now() + MAX_BLOCKED
+        self._began_at = now()
         self._inboxes.warn(self._own.name, full)
         self.callback(setattr, hold, "waits_for", hold.waits_for)
         hold.waits_for = "space in an inbox"
         hold._on_end.append(self.wake)
         self.callback(hold._on_end.remove, self.wake)
+        if self._voter:
+            self.enter_context(self._voter.blocked())
 
-    async def _await_turn(self) -> _Outcome:
-        """Wait for the save's turn, or for the first of its deadlines."""
+    async def _await_turn(self) -> bool:
+        """Wait for the save's turn, and report whether it came before the deadline."""
         is_served = self._inboxes.is_served(self._full)
         needs_extra_place = is_served and self._own._lost is not None
         while True:
-            self._wait = wait = Wait()  # before the checks, so that no call of wake is missed
-            self._own.check()
-            self._free_slot(may_exceed=needs_extra_place and now() >= self._overdue_at)
-            deadlines = self._deadlines(is_served=is_served)
-            outcome = min(deadlines, key=deadlines.__getitem__)
-            to_deadline = deadlines[outcome] - now()
-            if to_deadline <= 0:
-                return outcome
-            to_turn = self._inboxes.time_to_turn(self, self._full)
-            if to_turn <= 0:
-                return _Outcome.TURN
-            to_extra_place = MAX_PAUSE if needs_extra_place and self._has_slot else math.inf
-            wait.timeout = min(to_turn, to_deadline, to_extra_place)
-            await wait
+            with self._next_wait() as wait:  # before the checks, so that no change is missed
+                self._own.check()
+                if self._is_last or is_served:  # otherwise the step would exceed the concurrency
+                    self._free_slot(may_exceed=needs_extra_place and self._is_overdue)
+                to_deadline = self._deadline(is_served=is_served) - now()
+                if to_deadline <= 0:
+                    return False
+                to_turn = self._inboxes.time_to_turn(self, self._full)
+                if to_turn <= 0:
+                    return True
+                to_extra_place = MAX_PAUSE if needs_extra_place and self._has_slot else math.inf
+                wait.timeout = min(to_turn, to_deadline, to_extra_place)
+                await wait
 
-    def _deadlines(self, *, is_served: bool) -> dict[_Outcome, float]:
-        deadlines = {_Outcome.STOPPED: self._inboxes.stop_at}
+    @contextlib.contextmanager
+    def _next_wait(self) -> Iterator[Wait]:
+        """Return a wait that ends with :meth:`wake`, or with a change of the voter."""
+        self._wait = wait = Wait()
+        changed = self._voter.changed if self._voter else Notifier()
+        changed.add(wait)
+        try:
+            yield wait
+        finally:
+            changed.discard(wait)
+
+    def _deadline(self, *, is_served: bool) -> float:
+        """Return the time at which the save is given up, unless something changes."""
+        began, stop_at = self._began_at, self._inboxes.stop_at
         if self._own._lost is not None:
-            return deadlines  # the next attempt must find out whether a lost one was executed
-        blocks_recipient = self._must_free_limit or (self._has_slot and is_served)
-        if blocks_recipient and not self._slot.is_stopped():
-            deadlines[_Outcome.YIELDS_SLOT] = self._overdue_at
+            return stop_at  # the next attempt must find out whether a lost one was executed
+        deadlines = [stop_at]
+        if self._voter:
+            deadlines.append(max(self._voter.asked_at, began) + VOTE_TIME)
+        if self._slot.is_stopped():  # the worker claims no agent that could use the slot
+            return min(deadlines)
+        if self._must_free_limit:
+            deadlines.append(began + self._slot_time)
         if self._has_slot:
-            deadlines[_Outcome.BLOCKED] = self._blocked_at
-        return deadlines
+            deadlines.append(began + (MAX_BLOCKED_SERVED if is_served else MAX_BLOCKED))
+        if self._has_slot and is_served:  # a recipient that makes progress frees slots by itself
+            deadlines.append(max(self._inboxes.succeeded_at(self._full), began) + self._slot_time)
+        return min(deadlines)
 
     def _free_slot(self, *, may_exceed: bool) -> None:
         if not self._has_slot:

@@ -117,11 +117,10 @@ class Questions:
 
         async def find(wait: float) -> Message | None:
             nonlocal after
-            while messages := await own._await_inbox(after, wait):
+            while messages := await own._await_inbox(after, wait, only_answers=True):
                 for message in messages:
                     after, wait = message.number, 0
-                    if ANSWERS in message.labels:
-                        self._seen.add(after)
+                    self._seen.add(after)
                     if message.labels.get(ANSWERS) == f"{session}-1":
                         return message
             return None

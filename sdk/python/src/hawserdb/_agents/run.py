@@ -884,9 +884,13 @@ class Runner(Generic[S]):
     async def _load(self, own: Owned, version: Version) -> bytes:
         """Load a version, and return its migrated data. See :meth:`StateSchema.restore`."""
         stored = await self._read(own, version)
+        is_own = self._content_type == _state.JSON and own._cache.has_encoded(
+            stored, self._state_schema.kind
+        )
+        decode_own = functools.partial(self._decode_own, own, stored) if is_own else None
         with blocking() if version.schema != self._schema else contextlib.nullcontext():
             data, state, unknown = self._state_schema.restore(
-                own.name, version, stored, self._migrations
+                own.name, version, stored, self._migrations, decode_own
             )
         self._unknown, self._restored = (
             unknown or None,
@@ -918,6 +922,11 @@ class Runner(Generic[S]):
         state: S = self._state_schema.decode(self._saved)
         return state
 
+    def _decode_own(self, own: Owned, data: bytes) -> S:
+        """Decode a JSON state. If the handle has encoded it last, reuse its unchanged items."""
+        state: S = own._cache.decode(data, self._state_schema.kind)
+        return state
+
     def _state_for_step(self, own: Owned) -> S:
         """Return the saved state.
 
@@ -928,7 +937,7 @@ class Runner(Generic[S]):
             return restored[1]
         # A failed step may have left work running that still changes its items.
         if self._content_type == _state.JSON and not self._last_error:
-            state: S = own._cache.decode(self._saved, self._state_schema.kind)
+            state = self._decode_own(own, self._saved)
         else:
             own._cache.forget_objects()
             state = self._decode()

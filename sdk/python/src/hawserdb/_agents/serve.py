@@ -20,7 +20,7 @@ from .._base.version import FINISHED, Version, is_finished
 from .._base.wake import QUEUE, WAKE, finite_seconds, millis
 from .._leases.takeover import log_takeover
 from .._store.agent import Owned
-from .._store.message import ANSWERS, NO_MESSAGES, Message, Messages
+from .._store.message import ANSWERS, MAX_PAGE, NO_MESSAGES, Message, Messages
 from .._store.step import KEEP_COMMITS
 from .._tasks.scheduler import spawn_background
 from .._tasks.waits import can_suspend
@@ -29,6 +29,7 @@ from .._workers.queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
 from .claim_votes import vote
 from .conflicts import Conflicts
 from .full_inbox import InboxWait, Slot
+from .kept_states import MAX_GRANTED, KeptStates
 from .prepare import Prepare
 from .question import MAX_CONSUMED
 from .run import Runner, Turn, log
@@ -42,6 +43,9 @@ MIN_DELAY, MAX_DELAY = 0.5, 60.0  # seconds before a step is retried
 # Seconds after which a claim starts no further step, so that a busy agent does not starve the
 # others.
 TIME_SLICE = 1.0
+# The messages that come with a claim, which may end after one step. Each further page is twice as
+# long as its predecessor.
+FIRST_PAGE = 4
 KEPT_LABELS = (QUEUE, TOPIC, LISTEN, LIMIT, CONCURRENCY, RATE)
 # A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the
 # real wake time, or "none".
@@ -159,7 +163,9 @@ class _DueAgent(Owned):
     def __init__(self, grant: Grant) -> None:
         super().__init__(grant.own._db, grant.own.hold)
         self._cache.is_running = True
-        self._unread = grant.messages
+        self._unread = grant.messages  # the oldest messages of the inbox
+        self._has_more = grant.has_more_messages  # whether further messages are known to exist
+        self._page = FIRST_PAGE
         # Returns the wake time that later messages wait for.
         self._next_wake: Callable[[], float | None] = lambda: None
 
@@ -169,11 +175,23 @@ class _DueAgent(Owned):
             message if timeout or not message or wake is None or _precedes(message, wake) else None
         )
 
+    def _may_search(self, base: bytes) -> bool:
+        return len(base) > MAX_GRANTED or super()._may_search(base)
+
     async def _await_inbox(self, after: int, wait: float, **options: Any) -> list[Message]:
+        if options.get("only_answers"):
+            return await super()._await_inbox(after, wait, **options)
         self.check()
-        return [
-            message for message in self._unread if message.number > after
-        ] or await super()._await_inbox(after, wait, **options)
+        if known := [message for message in self._unread if message.number > after]:
+            return known
+        limit = min(2 * self._page, MAX_PAGE)
+        page = await super()._await_inbox(after, wait, **{**options, "limit": limit})
+        self._has_more = len(page) == limit
+        if page:
+            last = self._unread[-1].number if self._unread else 0
+            self._unread = self._unread + [message for message in page if message.number > last]
+            self._page = limit
+        return page
 
     def _save_encoded(
         self, data: bytes, content_type: str, *, messages: Messages = NO_MESSAGES, **options: Any
@@ -191,10 +209,8 @@ class _DueAgent(Owned):
     async def _read_first(self) -> Message | None:
         """Read the inbox up to its oldest message that is not an answer, and return it."""
         while not (first := self._first_unread()):
-            page = await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)
-            if not page:
+            if not await self._await_inbox(self._unread[-1].number if self._unread else 0, 0):
                 break
-            self._unread = self._unread + page
         return first
 
 
@@ -207,6 +223,7 @@ class DueRunner(Runner[S]):
         step: Callable[[Any], object],
         slot: Slot,
         conflicts: Conflicts,
+        states: KeptStates,
         *,
         start: S,
         limit: float | None,
@@ -242,14 +259,15 @@ class DueRunner(Runner[S]):
             UNFINISHED in labels,
             UNFINISHED_MESSAGE in labels,
         )
-        self._slot = slot
+        self._slot, self._states = slot, states
+        self._has_waited = False  # whether a save has waited for an inbox
         self._conflicts = conflicts
         conflicts.claim(own._last_save)
         self._handled = -math.inf  # the last wake time that a step has handled under this claim
         # No unread message is older than this time. Such a grant shows that the inbox was empty
         # after the wake time.
         is_empty = grant.reason == "wake" and not (
-            grant.failures or grant.may_have_messages or self._is_unfinished
+            grant.failures or grant.messages or grant.has_more_messages or self._is_unfinished
         )
         self._empty_until = self._wake if is_empty and self._wake is not None else -math.inf
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
@@ -290,11 +308,11 @@ class DueRunner(Runner[S]):
                 self._voter = self._new_voter(own, self._prepare)
                 voting = vote(self._voter, is_served=True, is_stored=self._stores_votes)
                 spawn_background(voting, "hawserdb votes", is_scheduled=await can_suspend())
-            if self._grant.may_have_messages:
-                own._unread = own._inbox(0, 0)
             end = None
             while not self._slot.is_stopped() and (end is None or now() < end):
                 end = end or now() + TIME_SLICE
+                if own._has_more and self._kept.get(LISTEN) != "false":
+                    await own._read_first()
                 woke, first = await self._is_wake_next(), self._first_message()
                 if not (woke or first or self._is_unfinished):
                     await self._drop_answers()
@@ -303,7 +321,13 @@ class DueRunner(Runner[S]):
                     break
                 if first and self.retries:
                     return self._defer_message(first.number)
+                if self._has_waited:  # other agents may have taken the slot
+                    break
         return None
+
+    def keep_state(self) -> None:
+        """Pass the claim's last version on to the agent's next claim in this worker."""
+        self._states.keep_claim(self._own.name, self._own._cache)
 
     def _first_message(self) -> Message | None:
         return None if self._kept.get(LISTEN) == "false" else self._own._first_unread()
@@ -357,6 +381,7 @@ class DueRunner(Runner[S]):
             {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})},
             is_last=True,
         )
+        turn._state.release(functools.partial(self._state_schema.decode, self._saved))
         self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
         return done
 
@@ -422,7 +447,8 @@ class DueRunner(Runner[S]):
             return
         messages = dataclasses.replace(messages, waits_for_inbox=False)
         recipients = [own._db._name_of(to) for to, _, _ in messages.send]
-        with InboxWait(own, self._slot, recipients) as wait:
+        is_last = UNFINISHED not in labels
+        with InboxWait(own, self._slot, recipients, self._voter, is_last=is_last) as wait:
             await wait.let_others_go_first()
             while True:
                 try:
@@ -434,6 +460,7 @@ class DueRunner(Runner[S]):
                     await wait.pause(error)
                 else:
                     wait.pass_turn()
+                    self._has_waited |= wait.has_waited
                     return
 
     async def _save_unfinished(self, retries: int, turn: Any) -> None:
@@ -484,9 +511,19 @@ class DueRunner(Runner[S]):
             )
 
     async def _read(self, own: Owned, version: Version) -> bytes:
-        if version.number == own.head:
-            return await self._grant.fetch(lambda data, _: data)
-        return await super()._read(own, version)
+        if version.number != own.head:
+            return await super()._read(own, version)
+        kept = self._states.take(own.name)
+        base = kept.held() if kept and kept.data else None
+        if not (kept and base and base.sha256 == version.sha256):
+            return await self._grant.fetch(lambda data, _: data, base)
+        own._cache = kept.cache or own._cache
+        own._at(own.head, own._seen or "", kept.data, version.schema, version.labels)
+        return kept.data
+
+    def _decode_own(self, own: Owned, data: bytes) -> S:
+        own._cache.forget_shared()  # an earlier step or the check may have kept a part
+        return super()._decode_own(own, data)
 
     async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
         raise error  # the agent waits in the queue instead, where it needs no thread

@@ -18,41 +18,18 @@ from .._base.monotonic import now
 from .._base.version import Version
 from .._codec import state as _state
 from .._codec.schema import Format, StateSchema, is_blank
-from .._store.agent import Client
+from .._store.agent import Client, HeldVersion
 from .._store.reader import read_as_step
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Notifier, block
 from .._workers.queue import PAUSE, TEMPORARY
+from .kept_states import KeptStates
 from .prepare import Preparer, States, log
 from .run import Runner
-from .vote_chain import Ask, Base, Chain
+from .vote_chain import Ask, Base, Chain, Member
+from .vote_mail import ChainMail
 from .vote_session import Link, Mail, Mailbox
-
-MAX_CACHED = 64 << 20  # bytes of the states that one worker keeps for later votes
-MIN_COST = 4 << 10  # bytes that an agent counts at least, which bounds the number of agents
-
-
-class _Member:
-    """One agent's part in a session."""
-
-    def __init__(self, name: str, link: Link, chain: Chain) -> None:
-        self.name = name
-        self.link = link
-        self.chain = chain
-        self.base: Base | None = None
-        self.held: list[Mail] | None = None
-        """The messages that wait while the agent is queued or answers an ask. Otherwise None."""
-
-    def handle(self, message: Mail) -> None:
-        """Handle an ask, a done or a void."""
-        if (states := self.chain.handle(self.link, message)) and self.base:
-            committed = self.base.states._replace(saved=states.saved, unsaved=states.saved)
-            self.base = Base(message["version"], committed, is_stored=True)
-
-    def cost(self) -> int:
-        """Return the bytes that the agent counts in the cache."""
-        return max(len(self.base.states.saved) if self.base else 0, MIN_COST)
 
 
 class ServedVotes:
@@ -70,12 +47,14 @@ class ServedVotes:
         ttl: float,
         use_stored: Callable[[bool], None],
         is_scheduled: bool,
+        states: KeptStates,
         options: Mapping[str, Any],
     ) -> None:
         self._db = db
         self._concurrency = concurrency
         self._use_stored = use_stored
         self._is_scheduled = is_scheduled
+        self._states = states  # also keeps the idle agents
         self._loader = _Loader(db, ttl, options)
         self._preparer = Preparer(self._loader.state_schema, options["prepare"])
         self._has_news = Notifier()
@@ -84,10 +63,8 @@ class ServedVotes:
         self._attaches_at = math.inf  # when a refused attach is repeated
         self._changed = threading.Condition()  # guards the fields below
         self._link: Link | None = None
-        self._active: dict[str, _Member] = {}  # the agents with asks or open votes
-        self._cached: collections.OrderedDict[str, _Member] = collections.OrderedDict()
-        self._cached_bytes = 0
-        self._queue: collections.deque[_Member] = collections.deque()  # agents that need a slot
+        self._active: dict[str, Member] = {}  # the agents with asks or open votes
+        self._queue: collections.deque[Member] = collections.deque()  # agents that need a slot
         self._answering = 0  # the agents that have a slot
         self._slots = 0  # the running calls of _answer_queued
 
@@ -101,7 +78,7 @@ class ServedVotes:
                 self._start_slots()
                 if self._link and now() >= self._attaches_at:
                     self._attaches_at = math.inf
-                    self._mailbox.send(self._link, {"type": "attach"})
+                    self._mailbox.attach(self._link)
                 timeout = self._attaches_at - now()
                 block(self._has_news.wait_for(self._has_work, timeout))
         finally:
@@ -137,21 +114,20 @@ class ServedVotes:
                 raise message["error"]
             case "opened" | "closed" | "unsupported":
                 with self._changed:
-                    self._link = message.get("link")
-                    for agents in (self._active, self._cached, self._queue):
-                        agents.clear()
-                    self._cached_bytes = 0
+                    self._link = message["link"]
+                    self._active.clear()
+                    self._queue.clear()
                 self._attaches_at = -math.inf if self._link else math.inf
                 self._use_stored(message["type"] == "unsupported")
 
-    def _pass_on(self, message: Mail) -> None:
+    def _pass_on(self, message: ChainMail) -> None:
         name = message["agent"]
         member = self._active.get(name)
         if not member and self._link and message["type"] == "ask":
-            if member := self._cached.pop(name, None):
-                self._cached_bytes -= member.cost()
-            else:
-                member = _Member(name, self._link, Chain(self._mailbox, name, self._preparer))
+            kept = self._states.get(name)
+            member = kept.member if kept else None
+            if not member or member.link is not self._link:
+                member = Member(name, self._link, Chain(self._mailbox, name, self._preparer))
             self._active[name] = member
         if member and member.held is not None:
             member.held.append(message)
@@ -159,8 +135,8 @@ class ServedVotes:
             member.handle(message)
             self._place(member)
 
-    def _place(self, member: _Member) -> None:
-        """Queue an agent that can answer an ask, and cache an agent that has nothing open."""
+    def _place(self, member: Member) -> None:
+        """Queue an agent that can answer an ask, and keep an agent that has nothing open."""
         chain = member.chain
         if chain.can_answer():
             member.held = []
@@ -168,10 +144,7 @@ class ServedVotes:
         elif chain.asks or chain.votes:
             chain.defer()
         else:
-            self._cached[member.name] = self._active.pop(member.name)
-            self._cached_bytes += member.cost()
-            while self._cached_bytes > MAX_CACHED:
-                self._cached_bytes -= self._cached.popitem(last=False)[1].cost()
+            self._states.keep_member(self._active.pop(member.name))
 
     def _start_slots(self) -> None:
         with self._changed:
@@ -193,7 +166,7 @@ class ServedVotes:
                     if member.chain.asks and not self._is_stopped:
                         member.chain.fail("the vote", error)
 
-    def _next_member(self, previous: _Member | None) -> _Member | None:
+    def _next_member(self, previous: Member | None) -> Member | None:
         """Return the next agent that can answer an ask, or free the caller's slot."""
         with self._changed:
             if previous:
@@ -209,7 +182,7 @@ class ServedVotes:
             self._changed.notify_all()
             return None
 
-    def _catch_up(self, member: _Member, *, is_first: bool = False) -> None:
+    def _catch_up(self, member: Member, *, is_first: bool = False) -> None:
         """Handle an agent's held messages. With ``is_first``, it keeps its place in the queue."""
         if member.link is not self._link:
             return
@@ -220,10 +193,12 @@ class ServedVotes:
         if is_first and member.held is not None:
             self._queue.rotate(1)
 
-    def _answer(self, member: _Member) -> None:
+    def _answer(self, member: Member) -> None:
         ask, base = member.chain.asks[0], member.base
         if not base or (ask.head > base.number and not member.chain.votes):
-            base = member.base = self._loader.load(member.name, ask)
+            kept = self._states.get(member.name)
+            held = kept.held() if kept and kept.data else None
+            base = member.base = self._loader.load(member.name, ask, held)
         member.chain.answer(base, self._check)
 
     def _check(self) -> None:
@@ -250,23 +225,23 @@ class _Loader:
                 self.state_schema, check=lambda state: in_thread(check, state).result(self._limit)
             )
 
-    def load(self, name: str, ask: Ask) -> Base:
-        """Load the version that an ask names.
+    def load(self, name: str, ask: Ask, held: HeldVersion | None) -> Base:
+        """Load the version that an ask names, or only its changes since ``held``.
 
         If it is damaged or fails the check, roll the agent back and raise the error. The leader
         then asks again.
         """
         is_migrated = ask.schema != self.state_schema.schema
         try:
-            reading: Future[Base] = in_thread(self._read, name, ask, is_here=not is_migrated)
+            reading: Future[Base] = in_thread(self._read, name, ask, held, is_here=not is_migrated)
             return reading.result(self._limit)
         except Corrupt, Invalid:
             in_thread(self._roll_back, name).result(self._limit)
             raise
 
-    def _read(self, name: str, ask: Ask) -> Base:
+    def _read(self, name: str, ask: Ask, held: HeldVersion | None) -> Base:
         agent = self._db.agent(name)
-        stored, content_type = agent._load(lambda *found: found, version=ask.head)
+        stored, content_type = agent._load(lambda *found: found, version=ask.head, base=held)
         if not stored:
             newest = agent.show().version
             if not newest or newest.number != ask.head:

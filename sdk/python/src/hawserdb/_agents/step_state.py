@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Generic, TypeVar
 
 from .._base.errors import Invalid
@@ -40,7 +40,8 @@ class StepState(Generic[S]):
     """The state of one attempt of a step. Without a voter, only the step changes it."""
 
     def __init__(self, value: S, voter: Voter | None) -> None:
-        self.value = value
+        self._value = value
+        self._reload: Callable[[], S] | None = None  # replaces the value after release
         self.voter = voter
         """The agent's voter, until the attempt ends."""
         self.conflict: Clash | None = None
@@ -55,6 +56,29 @@ class StepState(Generic[S]):
         self._waits = 0  # the waits that allow transactions
         self._calls = 0  # the calls that wait for a message, an answer or a transaction
         self._saves = 0
+
+    @property
+    def value(self) -> S:
+        """The state, with the step's changes."""
+        with self._lock:
+            if self._reload:
+                self._value, self._reload = self._reload(), None
+            return self._value
+
+    @value.setter
+    def value(self, value: S) -> None:
+        with self._lock:
+            self._value, self._reload = value, None
+
+    def release(self, reload: Callable[[], S]) -> None:
+        """Drop the value after the step's last save, so that the next step can reuse its parts.
+
+        The context of any task that the step has started refers to this object. If such a task
+        reads the state, it gets the result of ``reload``.
+        """
+        with self._lock:
+            self._reload = reload
+            del self._value
 
     @property
     def is_waiting(self) -> bool:

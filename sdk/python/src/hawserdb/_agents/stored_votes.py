@@ -89,14 +89,15 @@ class StoredVotes:
 
         The release of a claim aborts a long poll, which closes its connection. A served agent
         therefore begins a long poll only for a step that transacts, or that is still waiting after
-        POLL_DELAY. Before a step, and for a wait that begins later, it polls without waiting.
+        POLL_DELAY. Before a step, and for a wait that begins later, it polls without waiting. A
+        save that waits for an inbox needs the long poll too.
         """
         own, voter = self._own, self._voter
         if self._idle_since is not None:
             await voter.changed.wait_for(
                 lambda: voter.is_wanted or voter.expects_request or own.hold._reason, POLL_DELAY
             )
-            await voter.until(lambda: voter.is_open)
+            await voter.until(lambda: voter.is_open or voter.is_blocked)
             with voter.lock:
                 if voter.is_wanted:
                     return 0

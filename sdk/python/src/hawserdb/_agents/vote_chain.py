@@ -18,7 +18,8 @@ from .._base.monotonic import now
 from .._codec import delta as _delta
 from .._store.message import payload_of
 from .prepare import NextStates, Preparer, States, TxnRequest, failure_text, log, reason_against
-from .vote_session import Link, Mail, Mailbox
+from .vote_mail import AskMail, Ballot, BallotKind, ChainMail, OpenVote, Vote
+from .vote_session import Link, Mailbox
 
 # In bytes: the limit of a state or a patch in a message, and the range of states that get a patch.
 MAX_INLINE = 64 << 10
@@ -72,12 +73,12 @@ class Chain:
         self.votes: collections.deque[_Vote] = collections.deque()
         self._logged = ("", 0, "")  # the transaction, attempt and reason of the last failure
 
-    def open_votes(self) -> list[Mail]:
+    def open_votes(self) -> list[OpenVote]:
         """Describe the open votes for an attach."""
         asks = (vote.ask for vote in self.votes)
         return [{"ask": a.number, "txn": a.request.id, "attempt": a.request.attempt} for a in asks]
 
-    def handle(self, link: Link, message: Mail) -> NextStates | None:
+    def handle(self, link: Link, message: ChainMail) -> NextStates | None:
         """Handle an ask, a done or a void. Return the states of a vote that has committed."""
         number = message["ask"]
         if message["type"] == "ask":
@@ -93,7 +94,7 @@ class Chain:
             return states if message.get("committed") else None
         return None
 
-    def _ask_of(self, link: Link, message: Mail) -> Ask:
+    def _ask_of(self, link: Link, message: AskMail) -> Ask:
         payload = payload_of(message, "payload")
         return Ask(
             link,
@@ -145,7 +146,7 @@ class Chain:
                 self.fail("prepare", error, now() - began)
                 return
             self.votes.append(vote)
-            self._send(self.asks.popleft(), "no", now() - began, base=number, reason=reason)
+            self._send(self.asks.popleft(), "no", now() - began, {"base": number, "reason": reason})
             return
         self.asks.popleft()
         self.votes.append(vote)
@@ -155,14 +156,14 @@ class Chain:
         )
         vote.is_patched = "patch_base64" in content
         if content:
-            self._send(ask, "yes", now() - began, base=number, **content)
+            self._send(ask, "yes", now() - began, {"base": number, **content})
         else:
             self._upload(ask, number, state)
 
-    def _content_of(self, state: bytes, base: bytes) -> dict[str, str]:
+    def _content_of(self, state: bytes, base: bytes) -> Vote:
         """Return the fields that carry a state, or none if it is too large for a message."""
         state_schema = self._preparer.state_schema
-        content = {"schema": state_schema.schema, "content_type": state_schema.content_type}
+        content: Vote = {"schema": state_schema.schema, "content_type": state_schema.content_type}
         if len(base) >= MIN_PATCHED and max(len(base), len(state)) <= MAX_PATCHED:
             patch = _delta.encode(base, state)
             if patch is not None and len(patch) <= MAX_INLINE:
@@ -213,8 +214,33 @@ class Chain:
                 request.id,
                 reason,
             )
-        self._send(ask, "failed", took, reason=reason)
+        self._send(ask, "failed", took, {"reason": reason})
 
-    def _send(self, ask: Ask, kind: str, took: float, **fields: object) -> None:
-        ballot = {"type": kind, "agent": self._agent, "ask": ask.number}
-        self._mailbox.send(ask.link, {**ballot, "took_ms": round(1000 * took, 3), **fields})
+    def _send(self, ask: Ask, kind: BallotKind, took: float, vote: Vote) -> None:
+        ballot: Ballot = {
+            **vote,
+            "type": kind,
+            "agent": self._agent,
+            "ask": ask.number,
+            "took_ms": round(1000 * took, 3),
+        }
+        self._mailbox.send(ask.link, ballot)
+
+
+class Member:
+    """The part of one unclaimed agent in a session."""
+
+    def __init__(self, name: str, link: Link, chain: Chain) -> None:
+        self.name = name
+        self.link = link
+        self.chain = chain
+        self.base: Base | None = None
+        self.held: list[ChainMail] | None = None
+        """The messages that wait while the agent is queued or answers an ask. Otherwise None."""
+
+    def handle(self, message: ChainMail) -> None:
+        """Handle an ask, a done or a void."""
+        states = self.chain.handle(self.link, message)
+        if states and self.base and message["type"] == "done":
+            committed = self.base.states._replace(saved=states.saved, unsaved=states.saved)
+            self.base = Base(message["version"], committed, is_stored=True)

@@ -4,14 +4,7 @@
 """Carries the votes in memory of all agents of a client, through ``POST /v1/votes``.
 
 api/hawser/v1/voting.proto describes the protocol. Each voter has a :class:`Mailbox`, which gets the
-leader's messages, and these messages about the connection:
-
-- ``opened``: a new session has begun, whose ``link`` the message contains. The voter must attach.
-- ``closed``: the session has ended, and its asks are void.
-- ``unsupported``: the cluster has only stored votes, until the next ``opened``.
-- ``error``: the cluster permanently refuses a session, with the exception ``error``.
-
-Each message of the leader gets the field ``machine_time`` of its response.
+leader's messages, and messages about the connection.
 """
 
 from __future__ import annotations
@@ -24,9 +17,9 @@ import os
 import secrets
 import threading
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Literal, NamedTuple, TypedDict
 
 from .._base.errors import HawserError
 from .._base.jitter import with_jitter
@@ -36,8 +29,7 @@ from .._transport.connection import Connection
 from .._transport.http import FIRST_ATTEMPT, MAX_BACKOFF, MIN_BACKOFF
 from .._transport.interrupt import Interrupt
 from .prepare import log
-
-Mail = dict[str, Any]
+from .vote_mail import Ballot, LeaderMail, Offer, OpenVote, Response
 
 WAIT = 2.0  # seconds for which a node holds a request
 LINGER = 0.03  # max seconds for which a request waits for the answers to the last asks
@@ -47,8 +39,6 @@ MAX_FAILURES = 5  # that lengthen the backoff and the timeout
 MAX_BODY = 256 << 10  # bytes of the messages in one request
 LANES = 2  # the requests in flight, each on its own thread
 
-_CLOSED: Mail = {"type": "closed"}
-_UNSUPPORTED: Mail = {"type": "unsupported"}
 _ATTACH = 0  # stands for the first attach among the numbers of asks
 
 
@@ -90,6 +80,31 @@ class Link:
         self.is_urgent = bool(self.outbox)
         self.awaited.clear()
         return f'{{"messages":[{",".join(taken)}]}}'.encode()
+
+
+class LinkMail(TypedDict):
+    """Reports a change of the session.
+
+    - ``opened``: the session ``link`` has begun. The voter must attach.
+    - ``closed``: the session has ended, and its asks are void.
+    - ``unsupported``: the cluster has only stored votes, until the next ``opened``.
+    """
+
+    type: Literal["opened", "closed", "unsupported"]
+    link: Link | None
+
+
+class ErrorMail(TypedDict):
+    """Reports that the cluster permanently refuses a session."""
+
+    type: Literal["error"]
+    error: Exception
+
+
+type Mail = LeaderMail | LinkMail | ErrorMail
+
+_CLOSED: LinkMail = {"type": "closed", "link": None}
+_UNSUPPORTED: LinkMail = {"type": "unsupported", "link": None}
 
 
 class _Request(NamedTuple):
@@ -139,15 +154,20 @@ class Mailbox:
         self._responses.append(messages)
         self._on_mail()
 
-    def send(self, link: Link, message: Mail) -> None:
-        """Send a message, unless its session has ended."""
-        self._exchange.send(self, link, self.encode(message), message.get("ask", _ATTACH))
+    def attach(self, link: Link, votes: Sequence[OpenVote] = ()) -> None:
+        """Offer the voter's votes in a session, with its undecided ones from earlier sessions."""
+        offer: Offer = {"type": "attach", "open": votes} if votes else {"type": "attach"}
+        self._exchange.send(self, link, self.encode(offer), _ATTACH)
+
+    def send(self, link: Link, ballot: Ballot) -> None:
+        """Send a ballot, unless its session has ended."""
+        self._exchange.send(self, link, self.encode(ballot), ballot["ask"])
 
     def defer(self, link: Link, asks: Iterable[int]) -> None:
         """Report that no request should wait for the answers to some asks."""
         self._exchange.defer(link, asks)
 
-    def encode(self, message: Mail) -> str:
+    def encode(self, message: Offer | Ballot) -> str:
         """Encode a message, by default about the voter's own name."""
         fence = {"fence": self.fence} if self.fence else {}
         return json.dumps({"agent": self.name, **fence, **message}, separators=(",", ":"))
@@ -280,7 +300,7 @@ class _Exchange:
             self._lanes -= 1
             return None
 
-    def _deliver(self, request: _Request, response: Mail) -> None:
+    def _deliver(self, request: _Request, response: Response) -> None:
         """Pass a response to the mailboxes, after the response to the previous request."""
         link = request.link
         with self._changed:
@@ -305,7 +325,7 @@ class _Exchange:
                 mailbox.put(part)
             self._changed.notify_all()
 
-    def _recipient_of(self, message: Mail) -> Mailbox | None:
+    def _recipient_of(self, message: LeaderMail) -> Mailbox | None:
         agent = message["agent"]
         if fence := message.get("fence"):
             return self._claims.get((agent, fence))

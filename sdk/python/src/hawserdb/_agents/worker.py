@@ -29,9 +29,10 @@ from .._workers.queue import VOTES, Claimer, Grant, Topic, checked_grace, postpo
 from .._workers.step_error import report_step_error
 from .conflicts import Conflicts
 from .full_inbox import FullInboxes, Slot, StepGivenUp
+from .kept_states import MAX_GRANTED, KeptStates
 from .prepare import failure_text
 from .run import log, require_functions
-from .serve import MAX_DELAY, DueRunner, retry_delay
+from .serve import FIRST_PAGE, MAX_DELAY, DueRunner, retry_delay
 from .served_votes import ServedVotes
 
 STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
@@ -69,6 +70,7 @@ class Worker:
         *,
         is_scheduled: bool = False,
         topic: str = "",
+        states: KeptStates | None = None,
         **options: Any,
     ) -> None:
         check, prepare = options["check"], options["prepare"]
@@ -91,7 +93,9 @@ class Worker:
             options,
         )
         self._ttl, self._is_scheduled = ttl, is_scheduled
-        self._claimer = Claimer(db, prefix, ttl, serve=True)
+        self._states = states or KeptStates()
+        limits = {"max_state": MAX_GRANTED, "max_messages": FIRST_PAGE}
+        self._claimer = Claimer(db, prefix, ttl, serve=True, limits=limits)
         self._claims = ClaimLoop(self._claimer)
         self._is_claiming = not topic or options["stored_votes"]
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
@@ -109,10 +113,19 @@ class Worker:
         self._served_votes: ServedVotes | None = None
         if prepare and not topic:
             settings = {**options, "is_scheduled": is_scheduled, "topic": VOTES}
-            self._votes = Worker(db, prefix, step, concurrency, ttl, grace, **settings)
+            self._votes = votes = Worker(
+                db, prefix, step, concurrency, ttl, grace, states=self._states, **settings
+            )
             if not options["stored_votes"]:
                 self._served_votes = ServedVotes(
-                    db, prefix, concurrency, ttl, self._votes._set_claiming, is_scheduled, options
+                    db,
+                    prefix,
+                    concurrency,
+                    ttl,
+                    votes._set_claiming,
+                    is_scheduled,
+                    self._states,
+                    options,
                 )
 
     def run(self, should_stop: Callable[[], bool]) -> None:
@@ -160,6 +173,7 @@ class Worker:
         release_all(running, 2 * self._ttl, is_scheduled=self._is_scheduled)
         if self._votes:
             self._votes.abort()
+        self._states.clear()
 
     def _set_claiming(self, is_claiming: bool) -> None:
         """Begin or cease to claim agents."""
@@ -283,17 +297,19 @@ class Worker:
         )
         try:
             with self._conflicts_of(grant.own.name) as conflicts:
-                runner = DueRunner(grant, self._step, slot, conflicts, **self._options)
-                if is_vote:
-                    await runner.vote(self._has_free_slot)
-                delay = None if is_vote else await runner.serve()
+                runner = DueRunner(
+                    grant, self._step, slot, conflicts, self._states, **self._options
+                )
+                try:
+                    if is_vote:
+                        await runner.vote(self._has_free_slot)
+                    delay = None if is_vote else await runner.serve()
+                finally:
+                    runner.keep_state()
             if delay is not None:
                 postpone(grant.own, delay)
         except StepGivenUp as end:
-            # Only a claim's first postponement can count a failure, and only with a delay.
-            postpone(grant.own, 0)
-            if end.delay:
-                postpone(grant.own, end.delay)
+            postpone(grant.own, 0, inbox=end._inbox)
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:
                 return

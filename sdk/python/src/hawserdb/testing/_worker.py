@@ -117,8 +117,7 @@ def _next_timeout(execution: Execution) -> float:
 def _may_continue(execution: Execution, pauses: dict[str, Pause]) -> bool:
     """Report whether a message or the end of a child has ended one of ``pauses``, or may do so."""
     journal, own = execution.journal, execution.journal.claim.own
-    response = own._db.call("GET", "messages/" + own.name, query={"after": journal.last_message})
-    unread = response.json()["messages"]
+    unread = own._db.agent(own.name)._inbox(journal.last_message, 0, limit=1)
     if unread and not journal.is_buffer_full:
         return True
     with journal.changing:

@@ -120,5 +120,5 @@ def await_message(run: Agent, clock: Callable[[], float], stop: Future[None] | N
         if LISTEN not in labels:
             return
         left = wake_of(labels) - clock()
-        if left <= 0 or run._inbox(0, min(left, PAUSE)):
+        if left <= 0 or run._inbox(0, min(left, PAUSE), limit=1):
             return
