@@ -3,34 +3,38 @@
 
 // The wait of a served agent's save for a recipient whose inbox is full.
 
-import { HawserError } from "../base/errors.js";
+import { HawserError, type InboxNeed } from "../base/errors.js";
 import { normalize } from "../base/spelling.js";
 import type { Owned } from "../store/agent.js";
 import type { Slot } from "../workers/due.js";
+import type { Voter } from "./votes.js";
 
 /** The times of the wait, in ms. Tests change them. */
 export const inboxTiming = {
   minBackoff: 200,
   maxBackoff: 2000,
-  /** A save that blocks a slot which its recipient may need gives up after one to three times this long. */
+  /** A save that blocks a slot or a limit which its recipient may need gives up after one to three times this long. */
   minBlocking: 1000,
+  /** The max wait of a save that has a slot, if this worker serves the recipient and if it does not. */
+  maxServedWait: 10_000,
+  maxOutsideWait: 120_000,
+  /** The max time for which a waiting save delays a transaction. */
+  maxVoteDelay: 2000,
 };
 const placeInterval = 100; // ms between two checks for a place among the waiting handlers
-const stopInterval = 500; // ms between two checks for a stop, once the save has such a place
+const stopInterval = 500; // ms between two checks for a stop or a transaction, once the save has such a place
 const stopMargin = 1000; // ms before the end of the grace period at which a save gives up, so that its claim is released
 const growthInterval = 4; // successful retries after which one more may be in flight
-const maxFutileWait = 120_000; // ms after which a save fails if it still has its slot, or may be waiting for its own inbox
-const maxPostponement = 60; // seconds
 const maxLogged = 1000; // recipients; further ones are not logged
 
 /** Thrown if a save has stopped waiting for an inbox. The step is repeated later, and has not failed. */
 export class InboxStillFull extends Error {
-  /** The time in ms after which the step should be repeated. */
-  readonly delay: number;
+  /** The room for which the agent waits in the node. It is undefined if the save may have been executed. */
+  readonly need: InboxNeed | undefined;
 
-  constructor(recipient: string, delay: number) {
+  constructor(recipient: string, need: InboxNeed | undefined) {
     super(`the inbox of ${recipient} is full; the step will run again`);
-    this.delay = delay;
+    this.need = need;
   }
 }
 
@@ -40,18 +44,19 @@ export interface ServedSave {
   slot: Slot;
   /** The names of the agents to which the save sends messages. */
   recipients: string[];
+  /** Whether the step continues after the save. */
+  isInStep: boolean;
+  voter: Pick<Voter, "isWanted" | "setSaveWaiting"> | undefined;
   /** Tries the save once, without waiting for an inbox. */
   attempt(): Promise<void>;
 }
 
-/** The result of a save that has met a full inbox. */
+/** The reason why a save waits. */
 interface Refusal {
-  /** Whether an attempt may have been executed. */
-  isUnknown: boolean;
   /** The agent whose inbox is full. */
   recipient: string;
-  /** Whether the recipient waits for a limit under which the sender counts. */
-  holdsLimit?: boolean;
+  /** The node's error. It is missing if the save has only queued behind others. */
+  error?: HawserError;
 }
 
 /** Retries the saves of one call of `serve` that meet a full inbox. */
@@ -71,15 +76,13 @@ export class FullInboxes {
   }
 
   /**
-   * Saves, and waits without a slot while an inbox is full. If too many handlers wait, the save keeps its slot. It
-   * then throws `InboxStillFull` after a while if this worker serves the recipient, which needs a slot to drain
-   * its inbox. It also throws that error if the recipient waits for the agent's limit, and shortly before the
-   * grace period of a stop ends. A save that still has its slot after `maxFutileWait` fails.
+   * Saves, and retries while an inbox is full. The save frees its slot if it can. It throws `InboxStillFull` once its
+   * wait blocks other work: see `Wait.#mustGiveUp`.
    */
   async save(save: ServedSave): Promise<void> {
     // A save does not overtake those that wait, so it spares the nodes a request that they would probably refuse.
     const full = save.recipients.find((name) => name !== save.own.name && this.#queues.has(name));
-    let refusal: Refusal | undefined = full === undefined ? await tryOnce(save) : { isUnknown: false, recipient: full };
+    let refusal: Refusal | undefined = full === undefined ? await tryOnce(save) : { recipient: full };
     if (!refusal) return;
     const wait = new Wait(save, this.#prefix, this.#timeLeft);
     try {
@@ -128,7 +131,7 @@ async function tryOnce({ own, attempt }: ServedSave): Promise<Refusal | undefine
   } catch (error) {
     if (!(error instanceof HawserError) || error.reasonCode !== "inbox_full") throw error;
     if (!error.agent || error.agent === own.name) throw error; // only the agent's next step could drain its inbox
-    return { isUnknown: error.code === "outcome_unknown", recipient: error.agent, holdsLimit: error.holdsLimit === true };
+    return { recipient: error.agent, error };
   }
 }
 
@@ -139,21 +142,13 @@ async function tryOnce({ own, attempt }: ServedSave): Promise<Refusal | undefine
 class RetryQueue {
   /** The number of saves that wait in this queue, or have their turn. */
   saves = 0;
+  /** The time of the queue's start, or of its last advance. */
+  fullSince = performance.now();
   /** The functions that begin the turn of each waiting save, oldest first. */
   readonly #waiting = new Set<() => void>();
   #backoff = inboxTiming.minBackoff;
   #advances = 0; // since the last backoff
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #fullSince = performance.now(); // the queue's start, or its last advance
-
-  /**
-   * Returns the time in ms until a step that was given up is repeated. It grows while no save succeeds, so that a
-   * recipient that has stopped does not keep the slots busy with repeated steps.
-   */
-  postponement(): number {
-    const seconds = Math.floor((performance.now() - this.#fullSince) / 1000);
-    return 1000 * Math.min(seconds, maxPostponement);
-  }
 
   add(beginTurn: () => void): void {
     this.#waiting.add(beginTurn);
@@ -168,7 +163,7 @@ class RetryQueue {
   /** Records that the inbox has not refused a save. The next save follows at once, and sometimes a second one. */
   advance(): void {
     this.#backoff = inboxTiming.minBackoff;
-    this.#fullSince = performance.now();
+    this.fullSince = performance.now();
     this.#advances++;
     this.#beginTurns(this.#advances % growthInterval === 0 ? 2 : 1);
   }
@@ -202,8 +197,10 @@ class Wait {
   readonly #save: ServedSave;
   readonly #prefix: string;
   readonly #timeLeft: () => number;
-  readonly #futileAt = performance.now() + maxFutileWait;
-  readonly #blockingEnd = performance.now() + inboxTiming.minBlocking * (1 + 2 * Math.random());
+  readonly #start = performance.now();
+  readonly #maxBlocking = inboxTiming.minBlocking * (1 + 2 * Math.random());
+  /** The time since which a transaction waits for the agent's vote. */
+  #wantedSince: number | undefined;
   /** Whether an attempt may have been executed. */
   #isUnknown = false;
   /** Takes the slot again. It is set while the save has a place among the waiting handlers. */
@@ -215,13 +212,18 @@ class Wait {
     this.#save = save;
     this.#prefix = prefix;
     this.#timeLeft = timeLeft;
+    save.voter?.setSaveWaiting(true);
   }
 
-  /** Waits for the save's next turn in a queue, or throws if there should be none. */
+  /**
+   * Waits for the save's next turn in a queue. If the save must give up, it gets a last turn at once, and only
+   * a refusal of that attempt makes `pause` throw.
+   */
   async pause(queue: RetryQueue, refusal: Refusal): Promise<void> {
-    this.#isUnknown ||= refusal.isUnknown;
-    const mustFreeLimit = refusal.holdsLimit && !this.#isUnknown && performance.now() >= this.#blockingEnd;
-    if (mustFreeLimit) throw new InboxStillFull(refusal.recipient, queue.postponement());
+    const { recipient, error } = refusal;
+    this.#isUnknown ||= error?.code === "outcome_unknown";
+    this.#leaveSlot(recipient);
+    if (error && this.#mustGiveUp(queue, refusal)) throw new InboxStillFull(recipient, this.#isUnknown ? undefined : error.inbox);
     let hasTurn = false;
     const beginTurn = () => {
       hasTurn = true;
@@ -229,36 +231,46 @@ class Wait {
     };
     queue.add(beginTurn);
     try {
-      while (!hasTurn) {
+      while (!hasTurn && !this.#mustGiveUp(queue, refusal)) {
         this.#save.own.check();
-        const isOverdue = performance.now() >= this.#blockingEnd && this.#isServed(refusal);
-        const hasPlace = this.#takePlace(isOverdue && this.#isUnknown);
-        if (this.#timeLeft() <= stopMargin) throw new InboxStillFull(refusal.recipient, 0);
-        if (isOverdue && !hasPlace && !this.#isUnknown) throw new InboxStillFull(refusal.recipient, queue.postponement());
-        this.#checkFutile(refusal, hasPlace);
-        await this.#sleep(hasPlace ? stopInterval : placeInterval);
+        await this.#sleep(this.#leave ? stopInterval : placeInterval);
+        this.#leaveSlot(recipient);
       }
     } finally {
       queue.remove(beginTurn);
     }
   }
 
-  /** Reports whether this worker serves the recipient. */
-  #isServed({ recipient }: Refusal): boolean {
-    return `${normalize(recipient)}/`.startsWith(`${this.#prefix}/`);
+  /** Reports whether the wait blocks a stop, a transaction, or a limit or a slot that other agents need. */
+  #mustGiveUp(queue: RetryQueue, { recipient, error }: Refusal): boolean {
+    const now = performance.now();
+    const waited = now - this.#start;
+    if (this.#timeLeft() <= stopMargin) return true;
+    if (this.#isUnknown) return false;
+    this.#wantedSince = this.#save.voter?.isWanted ? (this.#wantedSince ?? now) : undefined;
+    if (now - (this.#wantedSince ?? now) >= inboxTiming.maxVoteDelay) return true;
+    if (error?.holdsLimit && waited >= this.#maxBlocking) return true;
+    if (this.#leave) return false;
+    if (!this.#isServed(recipient)) return waited >= inboxTiming.maxOutsideWait;
+    // A recipient that consumes messages has a slot, and lets the waiting saves free theirs.
+    const stalled = Math.min(waited, now - queue.fullSince);
+    return stalled >= this.#maxBlocking || waited >= inboxTiming.maxServedWait;
   }
 
-  /** Fails the step if the save has kept its slot for too long. */
-  #checkFutile({ recipient }: Refusal, hasPlace: boolean): void {
-    if (performance.now() < this.#futileAt || hasPlace || this.#isUnknown) return;
-    const detail = `the inbox of ${recipient} is still full after ${maxFutileWait / 1000} s; check that its messages are consumed`;
-    throw new HawserError({ code: "overloaded", reason_code: "inbox_full", retry: "backoff", detail });
+  /** Reports whether this worker serves an agent. */
+  #isServed(agent: string): boolean {
+    return `${normalize(agent)}/`.startsWith(`${this.#prefix}/`);
   }
 
-  /** Frees the slot if another handler may wait, and reports whether the slot is free. */
-  #takePlace(mayExceed: boolean): boolean {
-    this.#leave ??= this.#save.slot.beginSaveWait(mayExceed);
-    return this.#leave !== undefined;
+  /**
+   * Frees the slot if another handler may wait. A step that continues after its save would then exceed the
+   * concurrency, so it frees its slot only if the recipient may need it.
+   */
+  #leaveSlot(recipient: string): void {
+    const isServed = this.#isServed(recipient);
+    if (this.#save.isInStep && !isServed) return;
+    const isOverdue = performance.now() - this.#start >= this.#maxBlocking;
+    this.#leave ??= this.#save.slot.beginSaveWait(isServed && isOverdue && this.#isUnknown);
   }
 
   #sleep(ms: number): Promise<void> {
@@ -273,5 +285,6 @@ class Wait {
 
   end(): void {
     this.#leave?.();
+    this.#save.voter?.setSaveWaiting(false);
   }
 }

@@ -258,8 +258,8 @@ class DueRunner<S> extends Runner<S> {
       this.#rememberConflicts();
       if (own.signal.aborted) return undefined;
       if (error instanceof InboxStillFull) {
-        this.#grant.isBlameless = true;
-        return error.delay;
+        this.#grant.inbox = error.need;
+        return 0;
       }
       const delay = Math.max(retryDelay(failures + this.#retries), retryAfterMs(error));
       const isConflict = error instanceof StepConflict;
@@ -328,7 +328,14 @@ class DueRunner<S> extends Runner<S> {
     if (saving.send.length === 0) return super.write(own, saving);
     const impatient = { ...saving, waitsForInbox: false };
     const recipients = saving.send.map(([to]) => own.db.nameOf(to));
-    return this.#worker.inboxes.save({ own, slot: this.#slot, recipients, attempt: () => super.write(own, impatient) });
+    return this.#worker.inboxes.save({
+      own,
+      slot: this.#slot,
+      recipients,
+      isInStep: unfinishedLabel in (saving.labels ?? {}),
+      voter: this.voter,
+      attempt: () => super.write(own, impatient),
+    });
   }
 
   async #work(): Promise<number | undefined> {

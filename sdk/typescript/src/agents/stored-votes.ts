@@ -95,8 +95,8 @@ export class StoredVotes implements VoteForm {
    * Waits until the next poll for requests is needed, and returns the ms that the poll may wait.
    *
    * The release of a claim aborts a long poll, which closes its connection. A served agent therefore
-   * begins a long poll only for a step that transacts, or that is still waiting after `pollDelay`.
-   * Before a step, and for a wait that begins later, it polls without waiting.
+   * begins a long poll only for a step that transacts, that is still waiting after `pollDelay`, or whose
+   * save waits for an inbox. Before a step, and for a wait that begins later, it polls without waiting.
    */
   async #awaitPoll(): Promise<number> {
     if (this.#idleSince === undefined) return longPoll;
@@ -105,10 +105,10 @@ export class StoredVotes implements VoteForm {
       isLate = true;
       this.#voter.notify();
     }, pollDelay.ms);
-    await this.#voter
-      .until(() => this.#voter.isOpen && (isLate || this.#voter.isWanted || this.#expectsRequest))
-      .finally(() => clearTimeout(timer));
-    if (this.#voter.isWanted) return 0;
+    const voter = this.#voter;
+    const isNeeded = () => voter.isSaveWaiting || (voter.isOpen && (isLate || voter.isWanted || this.#expectsRequest));
+    await voter.until(isNeeded).finally(() => clearTimeout(timer));
+    if (voter.isWanted) return 0;
     this.#idleSince = undefined;
     this.#expectsRequest = false;
     return longPoll;

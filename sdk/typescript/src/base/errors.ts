@@ -9,6 +9,13 @@ import type { Version } from "./version.js";
  */
 export type Retry = "never" | "elsewhere" | "backoff" | "same-id";
 
+/** The room that a refused save needs in an inbox. */
+export interface InboxNeed {
+  agent: string;
+  messages: number;
+  bytes: number;
+}
+
 /** An error response of a node (RFC 9457). */
 export interface Problem {
   code: string;
@@ -20,6 +27,7 @@ export interface Problem {
   version?: Version;
   agent?: string;
   holds_limit?: boolean;
+  inbox?: InboxNeed;
   owner?: string;
   reason?: string;
   attempts?: number;
@@ -64,6 +72,8 @@ export class HawserError extends Error {
   declare readonly agent?: string;
   /** @internal For the reason `inbox_full`: the recipient waits for a limit under which the sender counts. */
   declare readonly holdsLimit?: boolean;
+  /** @internal For the reason `inbox_full`: the room that the save needs. */
+  declare readonly inbox?: InboxNeed;
   /** For `fenced`: the instance that owns the agent. */
   declare readonly owner?: string;
   /** For `txn_aborted`: the reason for the no vote. For `effect_failed`: the recorded reason. */
@@ -88,6 +98,7 @@ export class HawserError extends Error {
     if (problem.version) this.version = problem.version;
     if (problem.agent) this.agent = problem.agent;
     if (problem.holds_limit) this.holdsLimit = true;
+    if (problem.inbox) this.inbox = problem.inbox;
     if (problem.owner) this.owner = problem.owner;
     if (problem.reason) this.reason = problem.reason;
     if (problem.attempts !== undefined) this.attempts = problem.attempts;
