@@ -13,13 +13,17 @@ import pathlib
 import threading
 import uuid
 import zoneinfo
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
 import pydantic
 import pytest
 
-from hawserdb import Done, Hawser
+from hawserdb import Done, Hawser, Invalid
+
+if TYPE_CHECKING:
+    from shop import Item, Role
 
 
 class Cat(pydantic.BaseModel):
@@ -116,6 +120,29 @@ class Loose:
     ranking: Ranking | None = None
 
 
+@dataclass
+class Toolbox:
+    words: list[str] = field(default_factory=list)
+
+    def __post_init__(self):
+        self.tools = {"count": self.count, "add": self.words.append}
+
+    def count(self):
+        return len(self.words)
+
+
+class Note(TypedDict):
+    day: datetime.date
+    roles: list[Role]
+
+
+@dataclass
+class Unimported:
+    notes: list[Note] = field(default_factory=list)
+    items: Sequence[Item] = field(default_factory=list)
+    by_name: Mapping[str, Item | None] = field(default_factory=dict)
+
+
 def cached(state):
     state.words.append("a")
     assert state.text == "a"
@@ -160,6 +187,12 @@ CASES = {
         Library(at=datetime.datetime.fromisoformat(REPEATED_HOUR.isoformat())),
     ),
     "a lock and a cache": (Guarded(), cached, Guarded(["a"])),
+    "bound methods": (Toolbox(), lambda state: state.tools["add"]("a"), Toolbox(["a"])),
+    "JSON data of types for type checkers": (
+        Unimported(),
+        assign(notes=[{"day": DAY, "roles": ["user"]}], items=[{"a": 1}], by_name={"a": {}}),
+        Unimported([{"day": DAY, "roles": ["user"]}], [{"a": 1}], {"a": {}}),
+    ),
     "only the form changes": (
         Loose(),
         assign(log=[Cat(age=1)], anything=DAY, pair=(1, 2), ranking={"scores": [1]}),
@@ -188,6 +221,18 @@ def next_state(hawser, agent, start, change):
 @pytest.mark.parametrize(("start", "change", "want"), CASES.values(), ids=CASES)
 def test_the_next_step_gets_the_state(hawser, agent, start, change, want):
     assert next_state(hawser, agent, start, change) == want
+
+
+def test_an_object_needs_its_class_at_run_time(agent):
+    with pytest.raises(Invalid, match=r"state\.items\[0\]: the type Item .* of TYPE_CHECKING"):
+        agent.save(Unimported(items=[Ranking()]))
+
+
+def test_an_attribute_may_not_change_to_another_method(agent):
+    state = Toolbox()
+    state.tools["add"] = state.words.remove
+    with pytest.raises(Invalid, match=r"state\.tools: the attribute is not a field"):
+        agent.save(state)
 
 
 def test_a_secret_with_a_serializer_is_stored_and_an_excluded_field_is_not(hawser, agent):

@@ -34,10 +34,15 @@ _QUALIFIERS = (typing.Annotated, typing.Final, typing.Required, typing.NotRequir
 
 
 class Hint:
-    """A type hint as the list of its alternatives, without aliases and qualifiers."""
+    """A type hint as the list of its alternatives, without aliases and qualifiers.
 
-    def __init__(self, *hints: Any) -> None:
-        self.options = [option for hint in hints for option in _options(hint, is_wrapped=False)]
+    With ``is_data``, a value whose type exists only for type checkers stays JSON data.
+    """
+
+    def __init__(self, *hints: Any, is_data: bool = False) -> None:
+        self.options = [
+            option for hint in hints for option in _options(hint, is_wrapped=False, is_data=is_data)
+        ]
         self.is_plain = all(o.cls in SCALARS or o.cls is object for o in self.options)
         """Whether the conversion returns every value unchanged."""
 
@@ -79,7 +84,7 @@ class Hint:
 class Option:
     """One alternative of a hint: a class with its arguments, or the values of a ``Literal``."""
 
-    def __init__(self, hint: Any, *, is_wrapped: bool) -> None:
+    def __init__(self, hint: Any, *, is_wrapped: bool, is_data: bool = False) -> None:
         self.hint, self.args = hint, typing.get_args(hint)
         origin = typing.get_origin(hint) or hint
         self.literals = self.args if origin is typing.Literal else ()
@@ -104,19 +109,24 @@ class Option:
             or issubclass(cls, enum.Enum)
         )
         self._is_enforced = is_enforced and not is_wrapped
+        self._needs_type = self.is_missing and not is_data
+        # A container that may stay JSON data, such as a TypedDict, needs no type for its contents.
+        is_record = self.is_dataclass or self.is_model
+        self._has_data = not is_record and (is_data or not self._is_enforced)
         self._fields: dict[str, Hint] | None = None
 
     @functools.cached_property
     def parts(self) -> list[Hint]:
         """The hints in the brackets, followed by Any for those that are omitted."""
-        return [Hint(arg) for arg in (*self.args, Any, Any) if arg is not ...]
+        args = (arg for arg in (*self.args, Any, Any) if arg is not ...)
+        return [Hint(arg, is_data=self._has_data) for arg in args]
 
     def fields(self) -> dict[str, Hint]:
         """Return the hints of the fields of a dataclass, a model, a TypedDict or a NamedTuple."""
         if self._fields is not None:
             return self._fields
         hints = self.field_hints()
-        fields = {name: Hint(hint) for name, hint in hints.items()}
+        fields = {name: Hint(hint, is_data=self._has_data) for name, hint in hints.items()}
         if "ForwardRef" not in repr(hints):  # such a name may be defined later
             self._fields = fields
         return fields
@@ -212,7 +222,7 @@ class Option:
         cls = self.cls
         if self.is_dataclass:
             return self._build_dataclass(value)
-        if self.is_missing and value is not None:
+        if self._needs_type and value is not None:
             raise NameError(missing_type(self.hint))  # a union would skip a TypeError
         if cls is None:
             return next((each for each in self.literals if _is_literal(value, each)), value)
@@ -277,25 +287,25 @@ class Option:
         return instance
 
 
-def _options(hint: Any, *, is_wrapped: bool) -> Iterator[Option]:
+def _options(hint: Any, *, is_wrapped: bool, is_data: bool) -> Iterator[Option]:
     origin, args = typing.get_origin(hint) or hint, typing.get_args(hint)
     if origin is typing.Union:
         for arg in args:
-            yield from _options(arg, is_wrapped=is_wrapped)
+            yield from _options(arg, is_wrapped=is_wrapped, is_data=is_data)
     elif args and any(origin is qualifier for qualifier in _QUALIFIERS):
-        yield from _options(args[0], is_wrapped=True)
+        yield from _options(args[0], is_wrapped=True, is_data=is_data)
     elif isinstance(hint, typing.NewType):
-        yield from _options(hint.__supertype__, is_wrapped=True)
+        yield from _options(hint.__supertype__, is_wrapped=True, is_data=is_data)
     elif type(origin).__name__ == "TypeAliasType":  # typing_extensions has another such class
         try:
             value = _substitute(origin.__value__, _variables(origin, args))
         except NameError:  # it needs a name that exists only for type checkers
             value = Any
-        yield from _options(value, is_wrapped=True)
+        yield from _options(value, is_wrapped=True, is_data=is_data)
     elif isinstance(hint, type) and not is_wrapped:
         yield option_of(hint)
     else:
-        yield Option(type(None) if hint is None else hint, is_wrapped=is_wrapped)
+        yield Option(type(None) if hint is None else hint, is_wrapped=is_wrapped, is_data=is_data)
 
 
 @per_class

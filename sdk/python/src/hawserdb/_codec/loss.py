@@ -27,6 +27,7 @@ import types
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from .._base.signatures import missing_type
 from .computed import computed_fields, is_untouched
 from .hints import SCALARS, Hint, construct, option_of
 from .per_class import per_class
@@ -35,6 +36,7 @@ from .plain import Unencodable, is_record
 ANY = Hint(Any)
 _SEQUENCES = (list, tuple, collections.deque)
 _SETS = (set, frozenset)
+_METHODS = (types.MethodType, types.BuiltinMethodType)
 _ASTERISKS = "**********"  # the JSON of pydantic's secrets
 
 _MASKED = (
@@ -242,6 +244,9 @@ class _Comparison:
         elif (info and other) or hint.names_only(value, restored):
             raise _other_class(value, restored)
         elif info:
+            for option in hint.options:
+                if option.is_missing:
+                    raise Unencodable(missing_type(option.hint))
             check_data(value)
         elif other and isinstance(value, Mapping):
             self._compare_with_fields(value, restored, other)
@@ -305,6 +310,8 @@ def _is_equal(value: Any, restored: Any) -> bool:
     if isinstance(value, datetime.datetime) and isinstance(restored, datetime.datetime):
         # A time in the hour that a zone repeats is unequal to every time in another zone.
         return value == restored or value.isoformat() == restored.isoformat()
+    if isinstance(value, _METHODS) and isinstance(restored, _METHODS):
+        return value.__qualname__ == restored.__qualname__  # each is bound to its own object
     if type(value) is type(restored) and _is_opaque(value):
         return True
     try:
