@@ -69,6 +69,24 @@ def test_guard_a_deposit_to_an_idle_chat_repeats_no_step(hawser, agent, reads_fi
     assert len(attempts) == 1
 
 
+@pytest.mark.parametrize("runner", ["run", "async run"])
+def test_the_commit_that_woke_a_step_also_wakes_its_repeat(hawser, agent, runner):
+    """The second wait of the repeat needs a commit of its own."""
+
+    def collect(turn):
+        if turn.state["credits"] == 100:
+            pool.submit(deposit, hawser, agent.name)
+        turn.wait()
+        turn.state["credits"] = 0
+        turn.save()
+        pool.submit(deposit, hawser, agent.name, 5)
+        turn.wait()
+        raise Done
+
+    with ThreadPoolExecutor() as pool:
+        assert run_steps(runner, hawser, agent.name, collect, messages=0) == {"credits": 5}
+
+
 @pytest.mark.parametrize("call", ["ask", "turn", "client"])
 def test_guard_two_agents_that_ask_and_pay_inside_waits_do_not_block(
     hawser, agent, monkeypatch, call

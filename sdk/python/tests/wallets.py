@@ -77,7 +77,9 @@ class _Blocking:
             found(*args, **kwargs), self._loop
         ).result()
 
-    def wait(self, call, *args):
+    def wait(self, call=None, *args):
+        if call is None:
+            return self.__getattr__("wait")()
         return self.__getattr__("wait")(asyncio.to_thread, call, *args)
 
 

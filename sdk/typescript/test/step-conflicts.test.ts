@@ -26,6 +26,22 @@ function withholdFor(t: TestContext, limit: number): void {
 const backoffs = ({ lines }: Account) => lines.filter((line) => line.includes("will retry")).length;
 const isAskedToVote = async ({ name }: Account) => ((await hawser.call("GET", `votes/${name}`)).json() as { turn?: object }).turn;
 
+test("the commit that woke a step also wakes its repeat, whose next wait needs another commit", async () => {
+  const account = new Account(hawser, "run");
+  const deposits: Promise<unknown>[] = [];
+  const wallet = await account.finish(async (turn) => {
+    if (turn.state.credits === 100) deposits.push(account.deposit(30));
+    await turn.wait();
+    turn.state.credits = 0;
+    await turn.save();
+    deposits.push(account.deposit(5));
+    await turn.wait();
+    return done;
+  });
+  await Promise.all(deposits);
+  assert.deepEqual([wallet.credits, account.attempts], [5, 2]);
+});
+
 for (const runner of runners) {
   test(`${runner}: a step that overwrites a deposit saves nothing, even if it catches the error`, async () => {
     const account = new Account(hawser, runner);

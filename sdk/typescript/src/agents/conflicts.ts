@@ -58,6 +58,10 @@ export class Conflicts {
   #calls: Remembered[] = [];
   /** The orders that earlier attempts have committed, and that a save has made the node forget. The oldest is first. */
   readonly #spent = new Set<string>();
+  /** Whether a commit has ended a `wait()` of the running attempt since its last save. */
+  #hasWoken = false;
+  /** Whether an earlier attempt's wakeup is still unhandled. */
+  #hasWakeup = false;
 
   /** Whether an attempt has had a conflict, and the step has not got past it. */
   get hasOccurred(): boolean {
@@ -72,11 +76,24 @@ export class Conflicts {
   /** Records that the step starts from the saved state. */
   beginAttempt(): void {
     if (this.isEmpty) this.#calls = [];
+    else this.#hasWakeup ||= this.#hasWoken;
+    this.#hasWoken = false;
     for (const call of this.#calls) {
       call.isReached = false;
       call.isEarlier = true;
     }
     this.#collectSpent();
+  }
+
+  /**
+   * Calls `wait`, which waits for a commit, unless a commit has already woken an earlier attempt. The repeat would
+   * otherwise wait for the next commit, and conflict with that one too.
+   */
+  async awaitCommit(wait: () => Promise<void>): Promise<void> {
+    const hasWakeup = this.#hasWakeup;
+    this.#hasWakeup = false;
+    if (!hasWakeup) await wait();
+    this.#hasWoken = true;
   }
 
   #collectSpent(): void {
@@ -153,6 +170,7 @@ export class Conflicts {
 
   /** Records a save that has made the node forget the commits. The step is past a conflict once it has saved that write. */
   saved(save: StepSave): void {
+    this.#hasWoken = false;
     const hasProgressed = this.#calls.length > 0 && isProgress(save);
     for (const call of this.#calls) {
       call.identity = undefined;
@@ -180,6 +198,7 @@ export class Conflicts {
     this.#cause = undefined;
     this.#calls = [];
     this.#spent.clear();
+    this.#hasWakeup = false;
   }
 }
 

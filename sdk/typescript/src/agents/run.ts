@@ -362,7 +362,8 @@ export class Turn<S> {
     if (call) return this.#allowTransactions(call);
     if (this.isServed) throw invalid("a step of serve() cannot wait for a transaction: pass a function to wait()");
     if (!voter) throw invalid("no transaction can change this agent: pass prepare to run(), or pass a function to wait()");
-    return this.#allowTransactions(() => this.#wait("a transaction", () => voter.change()));
+    const change = () => this.attempt.awaitCommit(() => voter.change());
+    return this.#allowTransactions(() => this.#wait("a transaction", change));
   }
 
   /**

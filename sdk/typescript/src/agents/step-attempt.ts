@@ -116,6 +116,11 @@ export class StepAttempt implements Initiator {
     return !this.#hasTransacted || this.#conflicts.hasCommitsAhead;
   }
 
+  /** Waits for a commit: see `Conflicts.awaitCommit`. */
+  awaitCommit(wait: () => Promise<void>): Promise<void> {
+    return this.#conflicts.awaitCommit(wait);
+  }
+
   /** Records that a save has made the node forget the step's commits. */
   saved(): void {
     this.#occurrences = new Occurrences();

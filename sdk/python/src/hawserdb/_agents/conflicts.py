@@ -53,6 +53,7 @@ class _Attempt:
         self.committed: dict[TxnIdentity, _Commit] = {}  # since the last save
         self.saved: collections.deque[_Commit] = collections.deque(maxlen=MAX_SAVED)
         self.has_new_commit = False
+        self.has_woken = False  # whether a commit has ended a wait() since the last save
 
 
 class Conflicts:
@@ -72,6 +73,7 @@ class Conflicts:
         self._last: Clash | None = None  # of the step's last conflict
         # The scopes and digests of earlier attempts' forgotten commits. The oldest is first.
         self._spent: dict[tuple[str, bytes], None] = {}
+        self._has_wakeup = False  # whether an earlier attempt's wakeup is still unhandled
         self._settle()
 
     def _settle(self) -> None:
@@ -102,7 +104,21 @@ class Conflicts:
             self._committed |= earlier.committed
             self._saved.update((old.messages, old.identity.digest) for old in earlier.saved)
             self._spend(old.identity for old in earlier.saved)
+            self._has_wakeup |= earlier.has_woken
         return WITHHOLD if self._count else 0
+
+    def record_wakeup(self) -> None:
+        """Record that a commit has ended the running attempt's wait for one."""
+        self._running.has_woken = True
+
+    def take_wakeup(self) -> bool:
+        """Report whether the commit that woke an earlier attempt also ends a repeat's wait for one.
+
+        Otherwise the repeat would wait for the next commit, and conflict with that one too.
+        """
+        has_wakeup, self._has_wakeup = self._has_wakeup, False
+        self._running.has_woken |= has_wakeup
+        return has_wakeup
 
     def _spend(self, txns: Iterable[TxnIdentity]) -> None:
         """Record commits of earlier attempts that precede a save. One with an id outlasts it."""
@@ -167,6 +183,7 @@ class Conflicts:
         running = self._running
         running.saved.extend(running.committed.values())
         running.requested, running.committed = set(), {}
+        running.has_woken = False
         is_expecting = unreached or self._forgotten or self._saved
         if not (self._unsettled and is_expecting) or change.affects(self._unsettled):
             self._settle()

@@ -240,6 +240,8 @@ class Turn(Generic[S]):
             with self._allow_transactions(), in_scope(self._caller_scope()):
                 return call(*args)
         voter, head = self._voting(), self.agent.head
+        if self._step.take_wakeup():
+            return None
         with self._allow_transactions(), self._awaiting_commit():
             return block(voter.await_change(head))
 
@@ -247,6 +249,7 @@ class Turn(Generic[S]):
     def _awaiting_commit(self) -> Iterator[None]:
         with self._state.calling(), self._step.waiting(), self._waiting("a transaction"):
             yield
+        self._step.record_wakeup()
 
     def transact(
         self,

@@ -117,6 +117,16 @@ class TurnStep(Step):
             has_committed = txn and self._conflicts.record_request(txn, tuple(self.consumed))
         return contextlib.nullcontext() if has_committed else voter.needed()
 
+    def take_wakeup(self) -> bool:
+        """Report whether an earlier attempt has already waited for a commit."""
+        with self._lock:
+            return self._conflicts.take_wakeup()
+
+    def record_wakeup(self) -> None:
+        """Record that a commit has ended the wait for one."""
+        with self._lock:
+            self._conflicts.record_wakeup()
+
     def record_commit(self, txn: TxnIdentity, txn_id: str, *, is_repeated: bool) -> None:
         """Record that a transaction outside of effects has returned a commit."""
         if self._state.voter:

@@ -492,6 +492,8 @@ class AsyncTurn(Generic[S]):
             async with self._allow_transactions():
                 return await (call(*args) if callable(call) else call)
         voter, head = self.sync._voting(), self.agent.head
+        if self.sync._step.take_wakeup():
+            return None
         async with self._allow_transactions():
             with self.sync._awaiting_commit():
                 return await _poll(voter.await_change(head))
