@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/memo"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
@@ -203,5 +204,41 @@ func TestCache_SharesStates(t *testing.T) {
 	c.put(at("a", 3), bytes.Repeat([]byte("3"), 2000))
 	if c.retain(h) {
 		t.Error("retain accepts a state whose buffer holds another version")
+	}
+}
+
+// Claim: trees stay within an explicit limit, take only their share from states, and nothing from pinned states.
+func TestCache_BoundsTrees(t *testing.T) {
+	_, _, tree, err := memo.Decode[string](fmt.Appendf(nil, "%q", bytes.Repeat([]byte("x"), 20_000)), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	size := int64(tree.Size())
+	c := newCache(8 * size)
+	expectTrees := func(want int) {
+		t.Helper()
+		if got := len(c.trees); got != want {
+			t.Errorf("the cache holds %d trees, want %d", got, want)
+		}
+		if got := c.sizeLocked(); got > c.max {
+			t.Errorf("the cache holds %d bytes, want at most %d", got, c.max)
+		}
+	}
+	for i := range 20 {
+		c.putTree(at(fmt.Sprint(i), 1).agent, tree)
+	}
+	expectTrees(8)
+	for i := range 20 {
+		c.put(at(fmt.Sprint(i), 1), make([]byte, size/2))
+	}
+	expectTrees(2)
+	if c.tree(at("19", 1).agent) != tree {
+		t.Error("the newest tree was evicted")
+	}
+	c.pin(at("running", 1).agent)
+	c.put(at("running", 1), make([]byte, 7*size+size/2))
+	expectTrees(0)
+	if c.peek("running") == 0 {
+		t.Error("the pinned state was evicted")
 	}
 }

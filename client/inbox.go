@@ -20,11 +20,16 @@ func AfterMessage(number uint64) InboxOption {
 	return func(r *hawserv1.InboxRequest) { r.After = number }
 }
 
+// onlyAnswers makes [Agent.Inbox] deliver only the answers to questions.
+func onlyAnswers(r *hawserv1.InboxRequest) { r.Answers = true }
+
 // Inbox yields the agent's unconsumed messages, oldest first, and then new messages as they arrive.
 // If the connection breaks, it resumes on another node. Each call yields a message once; other
 // calls yield it again until a save consumes it. A yielded message may already have been consumed
 // elsewhere, in which case a save that consumes it fails. After a rollback to a cut, delivery starts
 // again at the oldest message.
+//
+// A loop that ends at its first message downloads only that message.
 //
 // The agent need not exist. Inbox stops when ctx ends or an error occurs.
 func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser.Message, error] {
@@ -37,8 +42,8 @@ func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser
 	}
 	return func(yield func(hawser.Message, error) bool) {
 		var epoch inboxEpoch
+		req.Limit = 1
 		for a.inbox(ctx, req, &epoch, yield) {
-			sleepJitter(ctx)
 		}
 	}
 }
@@ -47,11 +52,11 @@ func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser
 // of the cluster or a rollback to a cut ends the period.
 type inboxEpoch struct{ generation, rolledBack uint64 }
 
-// inbox yields messages and advances req.After. It reports whether the epoch has ended, so that delivery
-// must start over.
+// inbox yields messages and advances req.After. It reports whether delivery must continue with a new stream:
+// after the end of the epoch, or after the first message of a request with a limit.
 func (a *Agent) inbox(
 	ctx context.Context, req *hawserv1.InboxRequest, epoch *inboxEpoch, yield func(hawser.Message, error) bool,
-) (restored bool) {
+) (continues bool) {
 	cl := a.client.readAnywhere("inbox", a.id.String())
 	for m, err := range resume(ctx, cl, hawserv1.NewMessagesClient(cl).Inbox, req) {
 		if err != nil {
@@ -62,6 +67,7 @@ func (a *Agent) inbox(
 		if before := *epoch; before.generation != now.generation || before.rolledBack < now.rolledBack {
 			if *epoch = now; before.generation != 0 {
 				req.After = 0
+				sleepJitter(ctx)
 				return true
 			}
 		}
@@ -69,6 +75,10 @@ func (a *Agent) inbox(
 			if req.After = message.GetNumber(); !yield(wire.MessageFromProto(message), nil) {
 				return false
 			}
+		}
+		if req.GetLimit() > 0 && len(m.GetMessages()) > 0 {
+			req.Limit = 0
+			return true
 		}
 	}
 	return false
@@ -80,9 +90,18 @@ func (a *Agent) Messages(ctx context.Context, opts ...ListOption) iter.Seq2[haws
 	if a.err != nil {
 		return errorSeq[hawser.Message](a.err)
 	}
-	o := listOptions(opts)
+	return a.messages(ctx, listOptions(opts), messageFilter{})
+}
+
+// messageFilter selects the messages of a list. The zero value selects all.
+type messageFilter struct {
+	after       uint64
+	onlyAnswers bool
+}
+
+func (a *Agent) messages(ctx context.Context, o readOptions, f messageFilter) iter.Seq2[hawser.Message, error] {
 	return list(o, func(limit uint32, token string) ([]hawser.Message, string, error) {
-		req := &hawserv1.ListMessagesRequest{Agent: wire.AgentToProto(a.id), Limit: limit, PageToken: token, Read: o.proto()}
+		req := &hawserv1.ListMessagesRequest{Agent: wire.AgentToProto(a.id), Limit: limit, PageToken: token, Read: o.proto(), After: f.after, Answers: f.onlyAnswers}
 		resp, err := hawserv1.NewMessagesClient(a.client.read("messages", a.id.String(), o)).ListMessages(ctx, req)
 		return convert(resp.GetMessages(), wire.MessageFromProto), resp.GetNextPageToken(), err
 	})

@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -96,7 +97,7 @@ type Questions struct {
 
 	mu sync.Mutex // guards the fields below
 	// scanned is true once the inbox has been searched for answers. found holds the answers that
-	// the search found. newest is the number of the last message that the search read.
+	// the search found. newest is the number of the last answer that the search read.
 	scanned bool
 	found   map[hawser.MessageID]hawser.Message
 	newest  uint64
@@ -226,7 +227,7 @@ func (q *Questions) scanInbox(ctx context.Context) error {
 		return nil
 	}
 	found, newest := make(map[hawser.MessageID]hawser.Message), uint64(0)
-	for m, err := range q.claim.agent.Messages(ctx) {
+	for m, err := range q.answers(ctx) {
 		if err != nil {
 			return err
 		}
@@ -238,6 +239,11 @@ func (q *Questions) scanInbox(ctx context.Context) error {
 	defer q.mu.Unlock()
 	q.found, q.newest, q.scanned = found, newest, true
 	return nil
+}
+
+// answers lists the answers in the agent's inbox.
+func (q *Questions) answers(ctx context.Context) iter.Seq2[hawser.Message, error] {
+	return q.claim.agent.messages(ctx, readOptions{}, messageFilter{onlyAnswers: true})
 }
 
 // findLocked returns the id of a question, and its answer if the inbox scan found one. The id is
@@ -262,7 +268,7 @@ func (q *Questions) takeLocked(answer hawser.Message) {
 func (q *Questions) readAnswer(ctx context.Context, id hawser.MessageID) (hawser.Message, bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReadTimeout)
 	defer cancel()
-	for m, err := range q.claim.agent.Messages(ctx) {
+	for m, err := range q.answers(ctx) {
 		if err != nil || Answers(m) == id {
 			return m, err == nil
 		}
@@ -288,7 +294,7 @@ func (q *Questions) wait(ctx context.Context, question *outgoingMessage, id haws
 			}
 		}
 	})
-	for m, err := range q.claim.agent.Inbox(ctx, AfterMessage(q.newest)) {
+	for m, err := range q.claim.agent.Inbox(ctx, AfterMessage(q.newest), onlyAnswers) {
 		if err != nil && ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -33,6 +34,9 @@ const (
 	labelUnfinishedMessage = wire.LabelUnfinishedMessage
 	// inboxPage is the max number of messages that [Serve] reads from an agent's inbox at once.
 	inboxPage = 100
+	// grantedMessages is the max number of messages that come with a claim, which may end after one step. The
+	// claim reads the rest of its page later, up to an estimated inboxPageBytes in all.
+	grantedMessages, inboxPageBytes = 8, 256 << 10
 )
 
 // keptLabels lists the labels that each save of a served agent copies from the previous version.
@@ -46,11 +50,13 @@ var keptLabels = []string{
 type activation struct {
 	client.DueClaim
 
+	client     *client.Client
 	slots      *slots
 	recipients *recipients
-	// hasLeftSlot is set once a save has waited for a full inbox without a slot. isPostponed is set if a
-	// save has given up instead.
-	hasLeftSlot, isPostponed atomic.Bool
+	// hasLeftSlot is set once a save has waited for a full inbox without a slot.
+	hasLeftSlot atomic.Bool
+	// givenUpFor is the last refusal of a save that has given up its result, or nil.
+	givenUpFor atomic.Pointer[wire.FullInboxError]
 	// end releases the agent after a run that ended with err. Only its first call has an effect.
 	end func(err error)
 	// headLabels holds all labels of the version that was granted or last saved.
@@ -71,6 +77,8 @@ type activation struct {
 	handled float64
 	// isRead is true if the inbox had no message after lastRead at some time since the grant.
 	isRead bool
+	// restOfPage is the number of messages to read once the steps have taken those of the grant.
+	restOfPage int
 	// newWake is the argument of the step's last call to SleepUntil, or nil.
 	newWake *time.Time
 
@@ -88,18 +96,20 @@ type activation struct {
 	isIgnoring bool
 }
 
-func newActivation(due client.DueClaim, slots *slots, recipients *recipients) *activation {
-	a := &activation{DueClaim: due, slots: slots, recipients: recipients, grantedAt: time.Now(), handled: math.Inf(-1)}
+func newActivation(c *client.Client, due client.DueClaim, slots *slots, recipients *recipients) *activation {
+	a := &activation{DueClaim: due, client: c, slots: slots, recipients: recipients, grantedAt: time.Now(), handled: math.Inf(-1)}
 	if retries, err := strconv.ParseInt(due.Head().Labels[hawser.LabelRetries], 10, 32); err == nil {
 		a.retries.Store(int32(max(retries, 0)))
 	}
 	a.saved(*due.Head())
-	if due.Checkpoint != nil {
-		a.isRead = !due.Checkpoint.MoreMessages
-		for _, m := range due.Checkpoint.Messages {
-			a.add(m)
-		}
+	messages, hasMore := link.Of(c).GrantedMessages(due)
+	a.isRead = !hasMore
+	size := 1
+	for _, m := range messages {
+		a.add(m)
+		size += len(m.Payload)
 	}
+	a.restOfPage = min(inboxPage, inboxPageBytes*len(messages)/size) - len(messages)
 	return a
 }
 
@@ -172,29 +182,31 @@ func (a *activation) add(m hawser.Message) {
 	}
 }
 
-// read reads the next page of the inbox.
-func (a *activation) read(ctx context.Context) error {
-	for m, err := range a.Agent().Messages(ctx) {
-		if err != nil {
-			return err
-		}
-		if m.Number > a.lastRead {
+// read reads up to n more messages. It reads on while it finds only answers.
+func (a *activation) read(ctx context.Context, n int) error {
+	a.restOfPage = 0
+	for {
+		count := 0
+		for m, err := range link.Of(a.client).MessagesAfter(ctx, a.Agent(), a.lastRead, n) {
+			if err != nil {
+				return err
+			}
 			a.add(m)
+			count++
 		}
-		if len(a.inbox) == inboxPage {
-			a.isRead = false
+		a.isRead = count < n
+		if a.isRead || len(a.inbox) > 0 {
 			return nil
 		}
+		n = inboxPage
 	}
-	a.isRead = true
-	return nil
 }
 
 // message removes the next message from a.inbox and returns it. If a.inbox is empty, it first reads
 // more messages from the cluster.
 func (a *activation) message(ctx context.Context) (m hawser.Message, err error) {
 	if len(a.inbox) == 0 {
-		if err := a.read(ctx); err != nil {
+		if err := a.read(ctx, inboxPage); err != nil {
 			return m, err
 		}
 	}
@@ -225,8 +237,11 @@ func (a *activation) hasWork(ctx context.Context) (bool, error) {
 		return true, nil
 	}
 	listens := a.labels[hawser.LabelListen] != "false"
-	if isFirst && listens && len(a.inbox) == 0 && !a.isRead {
-		if err := a.read(ctx); err != nil {
+	if isFirst && len(a.inbox) == 0 {
+		a.restOfPage = inboxPage
+	}
+	if listens && len(a.inbox) == 0 && !a.isRead && a.restOfPage > 0 {
+		if err := a.read(ctx, a.restOfPage); err != nil {
 			return false, err
 		}
 	}

@@ -100,3 +100,35 @@ func runChat(ctx context.Context, c *client.Client, name string, steps int) (err
 	})
 	return err
 }
+
+// BenchmarkServe_ChatTurn measures one message to a served chat of 1 MB, including the node and the sender.
+func BenchmarkServe_ChatTurn(b *testing.B) {
+	c := hawsertest.Start(b)
+	var chat []chatMessage
+	for n := range 1 << 20 / 2600 {
+		chat = append(chat, reply(n)...)
+	}
+	if _, err := client.SaveJSON(b.Context(), c.Agent("chat/a"), chat); err != nil {
+		b.Fatal(err)
+	}
+	ended := make(chan struct{}, 1)
+	var s agent.Service[[]chatMessage]
+	s.Config.OnEvent = func(e agent.Event) {
+		if e.Kind == agent.Ended {
+			ended <- struct{}{}
+		}
+	}
+	serveState(b, c, s, func(ctx context.Context, turn *agent.Turn[[]chatMessage]) error {
+		m, err := turn.Message(ctx)
+		*turn.State = append((*turn.State)[2:], reply(int(m.Number)+len(chat))...)
+		return err
+	})
+	sender := c.Sender()
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := sender.Send(b.Context(), "chat/a", nil); err != nil {
+			b.Fatal(err)
+		}
+		<-ended
+	}
+}

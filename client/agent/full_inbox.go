@@ -6,164 +6,170 @@ package agent
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"math"
 	"math/rand/v2"
-	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
-	// A save that keeps a slot or a limit from its recipient is postponed after a random time between
-	// minSlotWait and maxSlotWait. The wait limits the rate at which steps are repeated.
-	minSlotWait, maxSlotWait = time.Second, 3 * time.Second
+	// A refused save waits for a random time between minPatience and maxPatience before it gives way to its
+	// recipient or to a transaction.
+	minPatience, maxPatience = time.Second, 3 * time.Second
+	// A refused save keeps its slot for at most maxServedWait if this worker serves the recipient, and otherwise
+	// for at most maxForeignWait.
+	maxServedWait, maxForeignWait = 10 * time.Second, 2 * time.Minute
+	// maxVoteWait is the time for which a transaction waits before a refused save gives way to it.
+	maxVoteWait = 2 * time.Second
 	// pausePerWaiter is the time that each agent without a slot adds to the pause between the attempts of a
 	// refused save, up to maxCrowdedPause. Refusals pass through the log, and would slow the recipient down.
 	pausePerWaiter, maxCrowdedPause = 8 * time.Millisecond, 4 * time.Second
-	// fullInboxLogInterval is the min time between two warnings of one call of [Serve] about full inboxes.
-	fullInboxLogInterval = time.Minute
+
+	never = time.Duration(math.MaxInt64)
 )
 
-// errPostponed ends the ownership of a served agent whose save has given up its result.
-var errPostponed = errors.New("the agent is postponed, because a recipient's inbox is full")
+// errGivenUp ends the ownership of a served agent whose save has given up its result.
+var errGivenUp = errors.New("the step is given up, because a recipient's inbox is full")
 
-// recipients describes the recipients of messages to one call of [Serve]. It is safe for concurrent use.
-type recipients struct {
-	// served is the namespace and the prefix of the served agents, and ends with a slash.
-	served string
-	log    *slog.Logger
-
-	mu sync.Mutex // guards the fields below
-	// refusedSince is the time of the first refusal since a waiting save last succeeded, or zero.
-	refusedSince time.Time
-	loggedAt     time.Time
+// voteWait tracks the wait of a transaction for an agent's vote. It is safe for concurrent use.
+type voteWait struct {
+	// since is the start of the wait, or nil.
+	since atomic.Pointer[time.Time]
+	// began has capacity 1, and signals a new wait.
+	began chan struct{}
 }
 
-func newRecipients(namespace, prefix string, log *slog.Logger) *recipients {
-	prefix, _ = hawser.NewPrefix(prefix) // an invalid prefix gets no claims
-	return &recipients{served: namespace + "/" + strings.TrimSuffix(prefix, "/") + "/", log: log}
-}
-
-func (r *recipients) isServed(recipient string) bool {
-	return strings.HasPrefix(recipient+"/", r.served)
-}
-
-// recordRefusal records that a recipient's inbox is full, and logs that unless it has done so recently.
-func (r *recipients) recordRefusal(ctx context.Context, recipient string) {
-	now := time.Now()
-	r.mu.Lock()
-	if r.refusedSince.IsZero() {
-		r.refusedSince = now
+// begin records that a transaction waits until the caller calls end.
+func (v *voteWait) begin() (end func()) {
+	v.since.Store(new(time.Now()))
+	select {
+	case v.began <- struct{}{}:
+	default:
 	}
-	isDue := now.Sub(r.loggedAt) >= fullInboxLogInterval
-	if isDue {
-		r.loggedAt = now
-	}
-	r.mu.Unlock()
-	if isDue {
-		r.log.WarnContext(ctx, "serve: an inbox is full, so the saves that send to it wait until the recipient catches up", "recipient", recipient)
-	}
-}
-
-// recordSuccess records that a save has succeeded after a refusal.
-func (r *recipients) recordSuccess() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.refusedSince = time.Time{}
-}
-
-// postponement returns the delay for an agent whose save has given up. It grows while no waiting save
-// succeeds, so that a recipient that has stopped does not keep the slots busy with repeated steps.
-func (r *recipients) postponement() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.refusedSince.IsZero() {
-		return 0
-	}
-	return min(time.Since(r.refusedSince), maxRetry).Truncate(time.Second)
-}
-
-// fullRecipient returns the agent whose full inbox has caused err, with its namespace, or "".
-func fullRecipient(err error) string {
-	for {
-		e, ok := errors.AsType[*hawser.Error](err)
-		if !ok {
-			return ""
-		}
-		if e.Reason == hawser.ReasonInboxFull {
-			return e.Key
-		}
-		err = e.Err
-	}
+	return func() { v.since.Store(nil) }
 }
 
 // inboxWait is the wait of one served save for a full inbox. The zero value has not begun.
 type inboxWait struct {
+	recipient *recipient
+	votes     *voteWait
+	// began is the time of the first refusal. patience is between minPatience and maxPatience.
+	began    time.Time
+	patience time.Duration
 	// retakeSlot is set once the agent has left its slot.
 	retakeSlot func()
-	// slotDeadline is the time until which the agent may keep its slot from a served recipient.
-	slotDeadline time.Time
 	// minPause is the shortest mean pause before the next attempt.
 	minPause time.Duration
+	// holdsLimit is set if the recipient waited for the agent's limit at the last refusal.
+	holdsLimit bool
+	// mustWait is set if the save cannot be given up.
+	mustWait bool
 }
 
-// pause returns the time until the next attempt of a save, with jitter. backoff is the mean without a full inbox.
-func (w *inboxWait) pause(backoff time.Duration) time.Duration {
-	mean := max(backoff, w.minPause)
-	pause := mean/2 + rand.N(mean)
-	if left := time.Until(w.slotDeadline); w.retakeSlot == nil && left > 0 {
-		return min(pause, left)
+// slotDeadline returns the time until which the save may keep its slot. A served recipient that makes progress
+// frees slots by itself.
+func (w *inboxWait) slotDeadline() time.Time {
+	if !w.recipient.isServed {
+		return w.began.Add(maxForeignWait)
 	}
-	return pause
+	progress := max(w.recipient.lastSuccess().Sub(w.began), 0)
+	return w.began.Add(min(progress+w.patience, maxServedWait))
 }
 
-func (w *inboxWait) hasBegun() bool { return !w.slotDeadline.IsZero() }
+// deadline returns the time from which a refusal gives the save up, and reports whether there is one.
+func (w *inboxWait) deadline() (time.Time, bool) {
+	if w.recipient == nil || w.mustWait {
+		return time.Time{}, false
+	}
+	wait := never
+	if w.retakeSlot == nil {
+		wait = w.slotDeadline().Sub(w.began)
+	}
+	if w.holdsLimit {
+		wait = w.patience
+	}
+	if since := w.votes.since.Load(); since != nil {
+		wait = min(wait, max(since.Add(maxVoteWait).Sub(w.began), w.patience))
+	}
+	return w.began.Add(wait), wait != never
+}
+
+// sleep waits for the next attempt of a save, and reports whether ctx is still active. backoff is the mean pause
+// without a full inbox.
+func (w *inboxWait) sleep(ctx context.Context, backoff time.Duration) bool {
+	mean := max(backoff, w.minPause)
+	start := time.Now()
+	next := start.Add(mean/2 + rand.N(mean))
+	var newVote <-chan struct{}
+	if w.votes != nil {
+		newVote = w.votes.began
+	}
+	for {
+		if deadline, ok := w.deadline(); ok && deadline.After(start) && deadline.Before(next) {
+			next = deadline
+		}
+		select {
+		case <-newVote:
+		case <-time.After(time.Until(next)):
+			return ctx.Err() == nil
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+func (w *inboxWait) recordSuccess() {
+	if w.recipient != nil {
+		w.recipient.recordSuccess()
+	}
+}
 
 func (w *inboxWait) end() {
+	if w.recipient != nil {
+		w.recipient.leave()
+	}
 	if w.retakeSlot != nil {
 		w.retakeSlot()
 	}
 }
 
-// waitsForInbox reports whether err refuses a served save because of another agent's full inbox.
-func (t *ownership[S]) waitsForInbox(err error) bool {
-	recipient := fullRecipient(err)
-	return t.served != nil && recipient != "" && recipient != t.claim.Agent().ID().String()
-}
-
-// meetFullInbox handles the refusal of a served save. It returns errPostponed if the save must give up,
+// meetFullInbox handles the refusal of a served save. It returns errGivenUp if the save must give up,
 // and nil if the save must be retried.
-func (t *ownership[S]) meetFullInbox(ctx context.Context, w *inboxWait, a *attempt[S], refusal error) error {
-	served, recipient := t.served, fullRecipient(refusal)
-	served.recipients.recordRefusal(ctx, recipient)
+func (t *ownership[S]) meetFullInbox(ctx context.Context, w *inboxWait, a *attempt[S], refusal *wire.FullInboxError) error {
+	served, previous := t.served, w.recipient
+	w.recipient = served.recipients.join(ctx, refusal.Need.GetAgent()) // a save may send to several full inboxes
 	t.tracker.blockSave(refusal)
-	if !w.hasBegun() {
-		w.slotDeadline = time.Now().Add(minSlotWait + rand.N(maxSlotWait-minSlotWait))
+	if previous != nil {
+		previous.leave()
+	} else {
+		w.votes = &t.voteWait
+		w.began = time.Now()
+		w.patience = minPatience + rand.N(maxPatience-minPatience)
 		if t.cfg.OnEvent != nil { // emit would also log a line for each of thousands of senders
-			t.cfg.OnEvent(Event{Kind: Stalled, Agent: t.cfg.Name, At: time.Now(), Err: refusal})
+			t.cfg.OnEvent(Event{Kind: Stalled, Agent: t.cfg.Name, At: w.began, Err: refusal})
 		}
 	}
 	w.minPause = min(time.Duration(served.slots.waiting())*pausePerWaiter, maxCrowdedPause)
+	w.holdsLimit = refusal.HoldsLimit
 	// An effect's outcome must be saved together with the state that reflects it.
-	mustWait := a.unknown || len(link.Of(t.client).EndedEffects(a.opts)) > 0 || t.tracker.hasBegunEffects()
-	isOverdue := served.recipients.isServed(recipient) && !time.Now().Before(w.slotDeadline)
-	if w.retakeSlot == nil {
-		w.retakeSlot = served.slots.beginSaving(served, mustWait && isOverdue)
+	w.mustWait = a.unknown || len(link.Of(t.client).EndedEffects(a.opts)) > 0 || t.tracker.hasBegunEffects()
+	// A step that continues without a slot exceeds the concurrency. Only a recipient that needs the slot is worth that.
+	if w.retakeSlot == nil && (w.recipient.isServed || !a.isMidStep) {
+		blocksRecipient := w.recipient.isServed && time.Since(w.began) >= w.patience
+		w.retakeSlot = served.slots.beginSaving(served, w.mustWait && blocksRecipient)
 	}
 	if w.retakeSlot != nil {
 		served.hasLeftSlot.Store(true)
 	}
-	full, ok := errors.AsType[*wire.FullInboxError](refusal)
-	holdsLimit := ok && full.HoldsLimit
-	blocksRecipient := isOverdue && (w.retakeSlot == nil || holdsLimit)
-	if mustWait || (!blocksRecipient && !t.isGraceOver()) {
+	deadline, hasDeadline := w.deadline()
+	isOverdue := hasDeadline && !time.Now().Before(deadline)
+	if w.mustWait || (!isOverdue && !t.isGraceOver()) {
 		return nil
 	}
-	return t.giveUp()
+	return t.giveUp(refusal)
 }
 
 // isGraceOver reports whether the worker was stopped, and a save has since been refused for Config.Grace.
@@ -179,13 +185,13 @@ func (t *ownership[S]) isGraceOver() bool {
 }
 
 // giveUp ends the ownership. It returns nil instead if that would interrupt an effect.
-func (t *ownership[S]) giveUp() error {
+func (t *ownership[S]) giveUp(refusal *wire.FullInboxError) error {
 	isIdle := t.tracker.unlessEffects(func() {
-		t.served.isPostponed.Store(true)
-		t.quit(errPostponed)
+		t.served.givenUpFor.Store(refusal)
+		t.quit(errGivenUp)
 	})
 	if !isIdle {
 		return nil
 	}
-	return errPostponed
+	return errGivenUp
 }

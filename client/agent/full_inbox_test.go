@@ -107,6 +107,9 @@ type hubFleet struct {
 	savesMidStep bool
 	// savesOutcome makes the senders save their effects' outcomes together with their findings.
 	savesOutcome bool
+	participant  agent.Participant[tally]
+	// afterCollecting continues the hub's step. last is the finding that the step has taken, or "".
+	afterCollecting func(ctx context.Context, turn *agent.Turn[tally], last string) error
 	// isAnswered is set once the agent "chat/asker" has the answer of the agent "oracle".
 	isAnswered atomic.Bool
 
@@ -164,7 +167,7 @@ func (f *hubFleet) countStall(e agent.Event) {
 func (f *hubFleet) serve() (stop func()) {
 	service := agent.Service[tally]{
 		Prefix: "chat", Concurrency: 2,
-		Config:  agent.Config[tally]{TTL: 10 * time.Minute, StepLimit: 2 * time.Second, Logger: f.warnings.logger(), OnEvent: f.countStall},
+		Config:  agent.Config[tally]{TTL: 10 * time.Minute, StepLimit: 2 * time.Second, Logger: f.warnings.logger(), OnEvent: f.countStall, Participant: f.participant},
 		OnError: func(name string, err error) { f.t.Errorf("%s has failed: %v", name, err) },
 	}
 	ctx, cancel := context.WithCancel(f.t.Context())
@@ -185,12 +188,17 @@ func (f *hubFleet) serve() (stop func()) {
 func (f *hubFleet) step(ctx context.Context, turn *agent.Turn[tally]) error {
 	name := turn.Claim().Agent().ID().Name
 	if name == f.hub {
-		return f.collector.step(ctx, turn)
+		return f.collect(ctx, turn)
 	}
-	f.steps.Add(1)
-	if _, err := turn.Message(ctx); err != nil {
+	m, err := turn.Message(ctx)
+	if err != nil {
 		return err
 	}
+	if m.Sender() == f.hub {
+		turn.Answer(m, nil)
+		return nil
+	}
+	f.steps.Add(1)
 	if name == "chat/asker" {
 		_, err := turn.Ask(ctx, "oracle", []byte("may I?"))
 		f.isAnswered.Store(err == nil)
@@ -199,7 +207,7 @@ func (f *hubFleet) step(ctx context.Context, turn *agent.Turn[tally]) error {
 	if f.savesOutcome {
 		return f.chargeAndSend(ctx, turn)
 	}
-	_, err := turn.Effect(ctx, "charge", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
+	_, err = turn.Effect(ctx, "charge", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
 		f.charges.Add(1)
 		return []byte("paid"), nil
 	})
@@ -215,6 +223,17 @@ func (f *hubFleet) step(ctx context.Context, turn *agent.Turn[tally]) error {
 	}
 	time.Sleep(time.Second) // the worker checks for a hang meanwhile
 	return nil
+}
+
+func (f *hubFleet) collect(ctx context.Context, turn *agent.Turn[tally]) error {
+	before := f.collector.count()
+	if err := f.collector.step(ctx, turn); err != nil || f.afterCollecting == nil {
+		return err
+	}
+	if f.collector.count() == before {
+		return f.afterCollecting(ctx, turn, "")
+	}
+	return f.afterCollecting(ctx, turn, f.collector.heard[before])
 }
 
 // chargeAndSend relies on the save to record the effect's outcome and send the finding atomically.
@@ -271,8 +290,8 @@ func (f *hubFleet) holdHub() (release func()) {
 	}
 }
 
-// Claim: senders cannot keep a served hub from its slot. Only those beyond the allowance repeat their steps,
-// none fails or repeats an effect, and the worker logs one warning.
+// Claim: senders cannot keep a served hub from its slot. No step is repeated while the hub is down, none fails or
+// repeats an effect, and the worker logs one warning.
 func TestServe_SendersLetTheirHubRun(t *testing.T) {
 	testutil.Medium(t)
 	for _, savesMidStep := range []bool{false, true} {
@@ -289,8 +308,8 @@ func TestServe_SendersLetTheirHubRun(t *testing.T) {
 				if rate := (f.saves.Load() - before) / heldFor; rate > 175 {
 					t.Errorf("%d saves are refused per second, want about 125", rate)
 				}
-				if repeated := f.steps.Load() - senders; repeated < 1 || repeated > 2*(heldFor+1) {
-					t.Errorf("%d steps were repeated, want some, and at most one per slot and second", repeated)
+				if repeated := f.steps.Load() - senders; repeated != 0 {
+					t.Errorf("%d steps were repeated while the hub was down", repeated)
 				}
 				if n := f.warnings.count.Load(); n != 1 {
 					t.Errorf("%d lines are logged, want 1", n)
@@ -336,20 +355,93 @@ func TestServe_SendersFreeTheLimitOfTheirHub(t *testing.T) {
 	})
 }
 
-// Claim: while a hub stays down, postponed steps are repeated less and less often, and count no failure.
-func TestServe_PostponesLongerForAHubThatStaysFull(t *testing.T) {
+// Claim: a save in the middle of a step keeps its slot for a recipient outside the prefix, so that the rest of the
+// step stays within the concurrency.
+func TestServe_MidStepSaveKeepsItsSlot(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		const senders = waitingSaves + 2
+		const senders = 8
+		f := startHubFleet(t, "reports", senders)
+		f.savesMidStep = true
+		f.serve()
+		time.Sleep(12 * time.Second)
+		if n := f.steps.Load(); n != 2 {
+			t.Errorf("%d steps have begun in two slots", n)
+		}
+		cfg, _ := config(f.hub)
+		start(t, f.client, cfg, f.collector.step)
+		f.expectFindings(senders)
+		if n := f.steps.Load(); n != senders {
+			t.Errorf("%d steps have run, want %d", n, senders)
+		}
+	})
+}
+
+// Claim: a waiting save gives way to a transaction. Its agent then votes at once, and repeats its step only when
+// the inbox has room.
+func TestServe_WaitingSaveGivesWayToATransaction(t *testing.T) {
+	testutil.Medium(t)
+	for _, storesVotes := range []bool{false, true} {
+		t.Run(fmt.Sprint("stored votes=", storesVotes), func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) {
+				const transactions = 3
+				f := startHubFleet(t, "auditor", 1)
+				f.participant.Prepare = addOne
+				if storesVotes {
+					f.participant.Rollback = func(context.Context, hawser.TxnID) error { return nil }
+				}
+				f.serve()
+				time.Sleep(20 * time.Second)
+				for i := range transactions {
+					began := time.Now()
+					commitAll(t, f.client, "chat/0")
+					if took := time.Since(began); took > 3*time.Second || (i > 0 && took > time.Second) {
+						t.Errorf("transaction %d has waited for %v", i, took)
+					}
+					time.Sleep(30 * time.Second)
+				}
+				if n := f.steps.Load(); n != 1 {
+					t.Errorf("%d steps have run while the inbox was full, want 1", n)
+				}
+				cfg, _ := config(f.hub)
+				start(t, f.client, cfg, f.collector.step)
+				f.expectFindings(1)
+				expectIdle(t, f.client, "chat/0", transactions)
+			})
+		})
+	}
+}
+
+// Claim: a served hub makes progress if it asks the senders whose steps were given up, or sends to itself.
+func TestServe_HubAsksSendersAndSendsToItself(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const senders = waitingSaves + 4
 		f := startHubFleet(t, "chat/hub", senders)
+		var answers atomic.Int64
+		f.afterCollecting = func(ctx context.Context, turn *agent.Turn[tally], last string) error {
+			if last == "" {
+				if turn.State.N < 3 {
+					turn.State.N++
+					turn.Send(f.hub, nil)
+				}
+				return nil
+			}
+			if last != fmt.Sprint("chat/", senders-1) && last != "chat/0" {
+				return nil
+			}
+			_, err := turn.Ask(ctx, last, []byte("why?"))
+			answers.Add(1)
+			return err
+		}
 		release := f.holdHub()
 		f.serve()
-		time.Sleep(30 * time.Second)
-		if repeated := f.steps.Load() - senders; repeated < 2 || repeated > 10 {
-			t.Errorf("two senders have repeated %d steps in 30 s, want 2 to 10", repeated)
-		}
+		time.Sleep(4 * maxSlotWait)
 		release()
 		f.expectFindings(senders)
+		if n := answers.Load(); n != 2 {
+			t.Errorf("the hub has asked %d times, want 2", n)
+		}
 	})
 }
 
@@ -394,7 +486,7 @@ func TestServe_AsksBesideWaitingSaves(t *testing.T) {
 	})
 }
 
-// Claim: no step is repeated for a recipient outside the prefix, even beyond the allowance.
+// Claim: no step is repeated for a recipient outside the prefix that soon has room, even beyond the allowance.
 func TestServe_NeverPostponesForAnotherPrefix(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

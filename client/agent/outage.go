@@ -66,7 +66,7 @@ func (r *runner[S]) runWithRetries(ctx, owned context.Context, claim *client.Cla
 		r.reclaim = false
 		_, isSaved := errors.AsType[*StepError](err) // a StepError means that all earlier steps are saved
 		switch {
-		case r.served != nil && r.served.isPostponed.Load():
+		case r.served != nil && r.served.givenUpFor.Load() != nil:
 			return nil
 		case !r.isOutage(err):
 			return err

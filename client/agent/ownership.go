@@ -32,6 +32,8 @@ type ownership[S any] struct {
 	leaving <-chan struct{}
 	// lock is held by the step or the transaction that may change the state.
 	lock *stateLock
+	// voteWait tracks the transaction that waits for the lock of a served agent.
+	voteWait voteWait
 	// inbox delivers messages. Delivery starts when a step first waits for a message.
 	inbox  chan delivery
 	listen sync.Once
@@ -99,7 +101,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), lock: newStateLock(), inbox: make(chan delivery),
 		ctx: owned, quit: cancel, state: found.state, unknown: found.unknown,
 		saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
-		startVersion: found.version, savedHash: found.hash,
+		startVersion: found.version, savedHash: found.hash, voteWait: voteWait{began: make(chan struct{}, 1)},
 	}
 	if found.isNew { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
 		t.kept.version = found.version

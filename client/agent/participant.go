@@ -334,6 +334,9 @@ func (t *ownership[S]) acquireInTime(ctx context.Context) error {
 		waitCtx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/voteReserveDivisor))
 		defer cancel()
 	}
+	if t.served != nil {
+		defer t.voteWait.begin()()
+	}
 	err := t.lock.acquire(waitCtx, t.leaving, votesHolder)
 	isInStep := t.lock.heldBy(stepHolder) || t.lock.heldBy(withheldHolder)
 	if waitCtx.Err() != nil && err != nil && ctx.Err() == nil && isInStep {

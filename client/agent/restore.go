@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/async"
 )
@@ -78,11 +79,13 @@ func (r *runner[S]) endRestore(version uint64) {
 	r.emit(Event{Kind: Restored, Version: version})
 }
 
-// head returns the agent's newest version. It reads nothing if the grant of the claim contains that
-// version.
+// head returns the agent's newest version. It makes no request if the grant of a served agent contains that
+// version, or if the client has cached it.
 func (r *runner[S]) head(ctx context.Context, claim *client.Claim) (client.Checkpoint, error) {
-	if r.served != nil && r.served.Checkpoint != nil {
-		return *r.served.Checkpoint, nil
+	if r.served != nil {
+		if cp, ok := link.Of(r.client).GrantedHead(ctx, r.served.DueClaim); ok {
+			return cp, nil
+		}
 	}
 	return claim.Restore(ctx, client.WithoutMessages())
 }

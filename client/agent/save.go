@@ -88,6 +88,8 @@ type attempt[S any] struct {
 	// keepsCommits is set if the save records no progress of a step, so that a repeat must still find the
 	// step's commits.
 	keepsCommits bool
+	// isMidStep is set if the step continues after the save.
+	isMidStep bool
 	// onExecuted is called after the save has succeeded, before any other save. It may be nil.
 	onExecuted func()
 }
@@ -133,6 +135,7 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	defer done()
 	turn.closeOpen()
 	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, t.served.saveOptions(true), turn.opts, commit), carried: len(turn.opts), load: turn.load}
+	a.isMidStep = true
 	a.keepsCommits = turn.repeatsSave(data, f)
 	if !a.keepsCommits {
 		consumed := turn.load.consumed
@@ -212,9 +215,7 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		v, err := t.claim.Save(ctx, a.state, slices.Concat(a.opts, common)...)
 		if err == nil {
-			if full.hasBegun() {
-				t.served.recipients.recordSuccess()
-			}
+			full.recordSuccess()
 			a.executed = true
 			if a.onExecuted != nil {
 				a.onExecuted()
@@ -236,9 +237,9 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 			}
 			return v, err
 		}
-		switch {
-		case t.waitsForInbox(err):
-			if err := t.meetFullInbox(ctx, &full, a, err); err != nil {
+		switch refusal, isFull := errors.AsType[*wire.FullInboxError](err); {
+		case isFull && t.served != nil:
+			if err := t.meetFullInbox(ctx, &full, a, refusal); err != nil {
 				return v, err
 			}
 		case !isAbsent:
@@ -246,7 +247,7 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 		case t.tracker.blockSave(err):
 			t.emit(Event{Kind: Stalled, Err: err})
 		}
-		if !async.Sleep(ctx, full.pause(pause)) {
+		if !full.sleep(ctx, pause) {
 			if a.unknown {
 				t.unsettled = a
 			}

@@ -14,8 +14,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Service configures [Serve].
@@ -55,10 +57,14 @@ const (
 // retries the agent within 1 s, with a randomized backoff of up to a minute. Repeated crashes add the same
 // delays. A step that leaves all messages unread is saved, and the next step is delayed likewise.
 //
-// A save that sends to a full inbox waits without counting against Concurrency, and keeps its claim and
-// result. If too many wait and the recipient is under Prefix, or if the recipient waits for the agent's
-// limit, the agent is postponed instead, so that the recipient can run. That is no failure, but the step is
-// repeated. Its effects are not. A save with [client.EffectDone] or [client.EffectFailed] is never postponed.
+// A save that sends to a full inbox waits, and keeps its claim and result. It does not count against
+// Concurrency, unless too many saves wait, or it is a [Turn.Save] for a recipient outside of Prefix. The
+// step is given up if the save keeps a slot or a limit for too long, or delays a transaction for a few
+// seconds. The agent then gets no step until that inbox has room. That is no failure, but the step is
+// repeated. Its effects are not. A save with [client.EffectDone] or [client.EffectFailed] is never given up.
+//
+// The client caches the decoded parts of large JSON states between claims; see client.Config.MaxCachedBytes.
+// Each claim still gets the state that decoding its newest version would return.
 //
 // With Config.Participant, Serve also votes for the agents that are idle. A vote ignores the
 // agent's wake time, limit and backoff, changes none of them, and causes no step.
@@ -94,7 +100,7 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 	defer stop()
 	slots := newSlots(s.Concurrency)
 	records := new(attemptRecords)
-	recipients := newRecipients(c.Namespace(), s.Prefix, s.Config.Logger)
+	recipients := newRecipients(s.Prefix, s.Config.Logger)
 	for {
 		free := slots.awaitFree(ctx)
 		if free == 0 {
@@ -105,7 +111,7 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 			return err
 		}
 		for _, due := range claims {
-			a := newActivation(due, slots, recipients)
+			a := newActivation(c, due, slots, recipients)
 			release := slots.take(a)
 			agents.Go(func() {
 				defer release()
@@ -136,7 +142,7 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, topic string, 
 	var replaced replacement
 	var logged string
 	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
-		claims, err := c.ClaimDue(ctx, req)
+		claims, err := link.Of(c).ClaimServed(ctx, c, req, grantedMessages)
 		switch {
 		case err == nil:
 			return claims, nil
@@ -182,8 +188,8 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 		s.endVotes(ctx, a, err)
 		return
 	}
-	if a.isPostponed.Load() {
-		endPostponed(ctx, a)
+	if refusal := a.givenUpFor.Load(); refusal != nil {
+		releaseForInbox(ctx, a, refusal)
 		return
 	}
 	var delay time.Duration
@@ -200,14 +206,12 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 	releaseFor(ctx, a.Claim, delay)
 }
 
-// endPostponed releases an agent whose save has given up its result, and counts no failure.
-func endPostponed(ctx context.Context, a *activation) {
-	postpone(ctx, a.Claim, 0) // only a claim's first postponement can count a failure, and only with a delay
-	var delay time.Duration
-	if ctx.Err() == nil { // after a stop, another worker can take the agent at once
-		delay = a.recipients.postponement()
-	}
-	releaseFor(ctx, a.Claim, delay)
+// releaseForInbox releases an agent whose save has given up its result. The agent then waits in the node.
+func releaseForInbox(ctx context.Context, a *activation, refusal *wire.FullInboxError) {
+	defer releaseClaim(ctx, a.Claim)
+	postponing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	_ = link.Of(a.client).PostponeForInbox(postponing, a.Claim, refusal) // if this fails, the agent is retried earlier
 }
 
 func (s *Service[S]) reportFailure(ctx context.Context, a *activation, delay time.Duration, err error) {
@@ -224,14 +228,10 @@ func (s *Service[S]) reportFailure(ctx context.Context, a *activation, delay tim
 
 // releaseFor releases a claim. If delay is positive, the agent is due after that delay.
 func releaseFor(ctx context.Context, claim *client.Claim, delay time.Duration) {
+	defer releaseClaim(ctx, claim)
 	if delay > 0 {
-		postpone(ctx, claim, delay)
+		postponing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+		defer cancel()
+		_ = claim.Postpone(postponing, delay) // if this fails, the agent is retried earlier
 	}
-	releaseClaim(ctx, claim)
-}
-
-func postpone(ctx context.Context, claim *client.Claim, delay time.Duration) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-	defer cancel()
-	_ = claim.Postpone(ctx, delay) // if this fails, the agent is retried earlier
 }

@@ -16,7 +16,7 @@ import (
 const maxAsking = 500
 
 // extraPlaceInterval is the min time between two places beyond that number. They go to saves that cannot be
-// postponed, and would otherwise keep all slots from their own recipient.
+// given up, and would otherwise keep all slots from their own recipient.
 const extraPlaceInterval = 10 * time.Second
 
 // slots limits the agents that one call of [Serve] runs. A step that waits for an answer or for a full
