@@ -179,11 +179,10 @@ func (d *decoder) item(dst reflect.Value, c *cursor) (*Tree, error) {
 
 // object decodes the members of a struct or a map.
 func (d *decoder) object(dst reflect.Value, tree, old *Tree) error {
-	t, room := dst.Type(), 0
-	if old != nil {
-		room = len(old.members)
-	}
-	tree.members = make(map[string]*Tree, room)
+	t, c := dst.Type(), old.cursor()
+	room := len(c.items) + len(c.items)/16
+	tree.items = make([]*Tree, 0, room)
+	tree.names = make([]string, 0, room)
 	decode := d.field
 	if t.Kind() == reflect.Map {
 		dst.Set(reflect.MakeMapWithSize(t, room))
@@ -198,12 +197,16 @@ func (d *decoder) object(dst reflect.Value, tree, old *Tree) error {
 	}
 	return d.each('}', func() error {
 		name, ok := d.takeName()
-		if _, isRepeated := tree.members[name]; !ok || isRepeated {
+		if !ok || (t.Kind() == reflect.Struct && slices.Contains(tree.names, name)) {
 			return errIrregular
 		}
-		member, err := decode(dst, name, old.member(name))
-		tree.members[name] = member
-		tree.size += treeOverhead/2 + len(name) + member.Size()
+		member, err := decode(dst, name, c.member(name))
+		tree.items = append(tree.items, member)
+		tree.names = append(tree.names, name)
+		tree.size += len(name) + member.Size()
+		if t.Kind() == reflect.Map && dst.Len() != len(tree.names) {
+			return errIrregular
+		}
 		return err
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
-	"strings"
 )
 
 // Encode is like json.Marshal, but reuses the parts of tree, which may be nil.
@@ -112,12 +111,13 @@ func (e *encoder) item(v reflect.Value, c *cursor) error {
 }
 
 func (e *encoder) fields(v reflect.Value, old *Tree) error {
+	c := old.cursor()
 	for _, f := range planOf(v.Type()).members {
 		value := v.FieldByIndex(f.index)
 		if f.isOmitted(value) {
 			continue
 		}
-		if err := e.member(f.name, value, old); err != nil {
+		if err := e.member(f.name, value, c.member(f.name)); err != nil {
 			return err
 		}
 	}
@@ -125,18 +125,48 @@ func (e *encoder) fields(v reflect.Value, old *Tree) error {
 }
 
 func (e *encoder) entries(v reflect.Value, old *Tree) error {
-	keys := v.MapKeys()
-	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
-	for _, key := range keys {
-		if err := e.member(key.String(), v.MapIndex(key), old); err != nil {
+	c := old.cursor()
+	names, values := sortedEntries(v, old.names)
+	for i, name := range names {
+		if err := e.member(name, values[i], c.member(name)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// member appends a member of the object whose tree is parent.
-func (e *encoder) member(name string, v reflect.Value, parent *Tree) error {
+// sortedEntries returns the keys of the map m in order, and their values. It sorts nothing if m has the
+// expected keys.
+func sortedEntries(m reflect.Value, expected []string) (names []string, values []reflect.Value) {
+	if len(expected) == m.Len() && slices.IsSorted(expected) {
+		if values, ok := valuesOf(m, expected); ok {
+			return expected, values
+		}
+	}
+	names = make([]string, 0, m.Len())
+	for key := range m.Seq() {
+		names = append(names, key.String())
+	}
+	slices.Sort(names)
+	values, _ = valuesOf(m, names)
+	return names, values
+}
+
+// valuesOf returns the values that the map m has for names, and reports whether it has all of them.
+func valuesOf(m reflect.Value, names []string) ([]reflect.Value, bool) {
+	key := reflect.New(m.Type().Key()).Elem()
+	values := make([]reflect.Value, len(names))
+	for i, name := range names {
+		key.SetString(name)
+		values[i] = m.MapIndex(key)
+		if !values[i].IsValid() {
+			return nil, false
+		}
+	}
+	return values, true
+}
+
+func (e *encoder) member(name string, v reflect.Value, old *Tree) error {
 	if e.data[len(e.data)-1] != '{' {
 		e.data = append(e.data, ',')
 	}
@@ -148,5 +178,5 @@ func (e *encoder) member(name string, v reflect.Value, parent *Tree) error {
 		return err
 	}
 	e.data = append(e.data, ':')
-	return e.value(v, parent.member(name))
+	return e.value(v, old)
 }

@@ -291,6 +291,7 @@ func TestDecode_IrregularInput(t *testing.T) {
 	for _, end := range []string{"", "]", ",]}", "],}", "]}}", "]} ", "]}\x00", `],"`} {
 		checkDecode[thread](t, slices.Concat(data[:len(data)-2], []byte(end)), tree)
 	}
+	checkDecode[map[string]any](t, bytes.Replace(data, []byte(`"Title"`), []byte(`"Messages"`), 1), tree)
 	other, _ := checkDecode[map[string]any](t, data, tree)
 	checkEncode(t, other, tree)
 }
@@ -335,7 +336,7 @@ func TestDecode_CallsMethodsEachTime(t *testing.T) {
 	if first.Counted[0] == second.Counted[0] {
 		t.Error("the result of UnmarshalJSON was reused")
 	}
-	if tree.member("Lines").items[7] != old.member("Lines").items[7] {
+	if tree.items[1].items[7] != old.items[1].items[7] {
 		t.Error("an unchanged line was decoded again")
 	}
 }

@@ -18,7 +18,7 @@ const (
 	// maxDivisions is the max number of divided values that contain each other.
 	maxDivisions = 8
 	// treeOverhead is the memory that a Tree needs besides its text and value.
-	treeOverhead = 128
+	treeOverhead = 160
 )
 
 // Tree holds a JSON value. It is either divided into items or members, or it is a leaf with a text and a
@@ -27,9 +27,9 @@ type Tree struct {
 	// length is the size of the JSON, and size is the estimated memory of the tree, in bytes.
 	length, size int
 
-	// Exactly one of items and members is set if the value is divided.
-	items   []*Tree
-	members map[string]*Tree
+	// items holds the items or members of a divided value, and names holds the names of the members.
+	items []*Tree
+	names []string
 
 	text string
 	// value is the result of decoding text. It is never modified.
@@ -53,18 +53,12 @@ func (t *Tree) isLeafOf(kind reflect.Type) bool {
 	return t != nil && t.value.IsValid() && t.value.Type() == kind
 }
 
-func (t *Tree) member(name string) *Tree {
-	if t == nil {
-		return nil
-	}
-	return t.members[name]
-}
-
-// cursor follows the items of an old list while a new list is processed.
+// cursor follows the items or members of an old value while a new value is processed.
 type cursor struct {
 	items []*Tree
+	names []string
 	next  int
-	// positions maps the texts of the items to their indexes. It is built at the first difference.
+	// positions maps the texts of the items, or the names of the members, to their indexes. It is built at the first difference.
 	positions map[string]int
 }
 
@@ -72,7 +66,7 @@ func (t *Tree) cursor() cursor {
 	if t == nil {
 		return cursor{}
 	}
-	return cursor{items: t.items}
+	return cursor{items: t.items, names: t.names}
 }
 
 // expected returns the old item that follows the last one found, or nil.
@@ -105,4 +99,23 @@ func (c *cursor) seek(text []byte) bool {
 		c.next = i
 	}
 	return ok
+}
+
+// member returns the old member with the given name, or nil.
+func (c *cursor) member(name string) *Tree {
+	if c.next >= len(c.names) || c.names[c.next] != name {
+		if c.positions == nil {
+			c.positions = make(map[string]int, len(c.names))
+			for i, name := range c.names {
+				c.positions[name] = i
+			}
+		}
+		i, ok := c.positions[name]
+		if !ok {
+			return nil
+		}
+		c.next = i
+	}
+	c.next++
+	return c.items[c.next-1]
 }

@@ -81,9 +81,12 @@ func copyAny(value any) any {
 		}
 		return items
 	case map[string]any:
-		members := make(map[string]any, len(value))
+		members := maps.Clone(value)
 		for name, member := range value {
-			members[name] = copyAny(member)
+			switch member.(type) {
+			case []any, map[string]any:
+				members[name] = copyAny(member)
+			}
 		}
 		return members
 	}
