@@ -6,6 +6,7 @@ package client
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -103,7 +104,8 @@ func (a *Agent) messages(ctx context.Context, o readOptions, f messageFilter) it
 	return list(o, func(limit uint32, token string) ([]hawser.Message, string, error) {
 		req := &hawserv1.ListMessagesRequest{Agent: wire.AgentToProto(a.id), Limit: limit, PageToken: token, Read: o.proto(), After: f.after, Answers: f.onlyAnswers}
 		resp, err := hawserv1.NewMessagesClient(a.client.read("messages", a.id.String(), o)).ListMessages(ctx, req)
-		return convert(resp.GetMessages(), wire.MessageFromProto), resp.GetNextPageToken(), err
+		messages := slices.DeleteFunc(resp.GetMessages(), func(m *hawserv1.Message) bool { return m.GetNumber() <= f.after }) // an older node ignores After
+		return convert(messages, wire.MessageFromProto), resp.GetNextPageToken(), err
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
@@ -143,6 +144,40 @@ func TestBacklog_IsNotDownloaded(t *testing.T) {
 		expectLittle("a served step with a question")
 		if got, _ := head(t, c, name); len(got.Heard) != 1 {
 			t.Errorf("the agent has taken %d messages, want 1", len(got.Heard))
+		}
+	})
+}
+
+// Claim: a step gets each message once, also from a node that ignores where a list of messages must begin.
+func TestServe_SkipsMessagesThatItHasRead(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		nodes := simtest.StartCluster(t, 1, simtest.InMemory)
+		var ignored atomic.Int64
+		ignoreAfter := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if list, ok := req.(*hawserv1.ListMessagesRequest); ok && list.GetAfter() > 0 {
+				list.After = 0
+				ignored.Add(1)
+			}
+			return invoke(ctx, method, req, reply, cc, opts...)
+		}
+		c, err := simtest.Client(client.Config{Endpoints: []string{nodes.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(ignoreAfter)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		texts := conversation(20 * 67)
+		post(t, c, "chat/a", texts...)
+		serveState(t, c, agent.Service[tally]{}, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			for {
+				if err := hear(ctx, turn); err != nil {
+					return err
+				}
+			}
+		})
+		time.Sleep(time.Second)
+		expectIdle(t, c, "chat/a", 0, texts...)
+		if ignored.Load() == 0 {
+			t.Error("the worker has listed no messages")
 		}
 	})
 }
