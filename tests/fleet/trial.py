@@ -182,6 +182,11 @@ TRIALS = {
         for runner in ("python", "typescript")
     },
     **{runner: Trial(runner, 20000, twins=False, events=[hub.flood]) for runner in HUB_COMMANDS},
+    # A worker has 600 places for steps, so it must give up some of these senders.
+    **{
+        runner.replace("hub", "hub-down"): Trial(runner, 800, twins=False, events=[hub.stop])
+        for runner in HUB_COMMANDS
+    },
     **{
         name + language: Trial("market" + language, buyers, twins=False, events=[event])
         for name, buyers, event in (
