@@ -371,7 +371,8 @@ export class Hawser {
   async *pages<T>(path: string, key: string, query: Call["query"], limit = Number.POSITIVE_INFINITY): AsyncGenerator<T> {
     let page: string | undefined;
     do {
-      const size = limit === Number.POSITIVE_INFINITY ? 100 : Math.min(limit, 1000);
+      // A caller that reads past the first page usually wants everything.
+      const size = limit === Number.POSITIVE_INFINITY && !page ? 100 : Math.min(limit, 1000);
       if (size <= 0) return;
       const answer = (await this.call("GET", path, { query: { ...query, limit: size, page } })).json() as Record<string, unknown>;
       const found = (answer[key] as T[]).slice(0, limit);

@@ -197,7 +197,9 @@ class Hawser:
         """Yield the items of a list in the HTTP API."""
         page, remaining = "", limit
         while remaining is None or remaining > 0:
-            size = 100 if remaining is None else min(remaining, 1000)
+            # A caller that reads past the first page usually wants everything.
+            usual = 1000 if page else 100
+            size = usual if remaining is None else min(remaining, 1000)
             answer = self.call("GET", path, query={**query, "limit": size, "page": page}).json()
             items = answer[key][:remaining]
             yield from items
