@@ -33,7 +33,7 @@ function errorOf(call: () => unknown): string {
 
 for (const isRun of [false, true]) {
   test(`random changes give the same results as without a cache, ${isRun ? "in a run" : "in saves"}`, async (t) => {
-    override(t, limits, { minSize: 60, blockSize: 250, firstItems: 2, maxFields: 8 });
+    override(t, limits, { minSize: 60, blockSize: 250, minBlockSize: 30, firstItems: 2, maxFields: 8 });
     override(t, cacheLimits, { hashChunk: 16 });
     const random = new Mutator();
     let deltas = 0;
@@ -105,6 +105,28 @@ test("a save encodes and sends only the changes", async (t) => {
     assert.ok(Number(relay.requests.at(-1)?.["content-length"]) < maxBytes);
     assert.deepEqual(await hawser.agent("changes").load(), state);
   }
+});
+
+test("scattered changes encode a small part of the state, and the blocks grow again afterwards", (t) => {
+  const stringify = t.mock.method(JSON, "stringify");
+  const cache = new SaveCache();
+  const records = Array.from({ length: 4000 }, (_, n) => ({ n, seen: 0, note: "x".repeat(80) }));
+  /** Changes some records, and returns the share of the state that its save encodes. */
+  const save = (indexes: number[]) => {
+    for (const index of indexes) (records[index] as { seen: number }).seen++;
+    stringify.mock.resetCalls();
+    const { data } = cache.encodeForSave(records);
+    const encoded = stringify.mock.calls.reduce((sum, call) => sum + (call.result?.length ?? 0), 0);
+    assert.deepEqual(data, encode(records).data);
+    return encoded / data.length;
+  };
+  const drawn = (step: number, n: number) => createHash("sha256").update(`${step} ${n}`).digest().readUInt32BE() % records.length;
+  const shares = Array.from({ length: 20 }, (_, step) => save(Array.from({ length: 20 }, (_, n) => drawn(step, n))));
+  assert.ok(Math.max(...shares.slice(-5)) < 0.25, `the saves encode these shares: ${shares}`);
+
+  const scatteredBytes = cache.ownBytes;
+  for (let step = 0; step < 10; step++) save([]);
+  assert.ok(cache.ownBytes < scatteredBytes - 50_000, `the cache has gone from ${scatteredBytes} to ${cache.ownBytes} bytes`);
 });
 
 test("a run parses only the changes", async (t) => {

@@ -12,7 +12,7 @@ const maxInserted = 1 << 20;
 const compareChunk = 4 << 10; // bytes that the runtime compares at once in a long unchanged range
 const maxCopies = 1000;
 const maxProbes = 1 << 20; // max positions to compare while searching for matches; this many take 0.3 s
-const minSearched = 1 << 10; // min bytes between two ranges known to be unchanged for the encoder to search between them
+const minSearched = 256; // min bytes between two ranges known to be unchanged for the encoder to search between them
 
 /**
  * A range of `size` bytes that a delta copies from the offset `source` of the old state to the

@@ -20,6 +20,8 @@ export const limits = {
   minSize: 4 << 10,
   /** The bytes of JSON that a block should not exceed. */
   blockSize: 32 << 10,
+  /** The lowest such limit, for a sequence with scattered changes. */
+  minBlockSize: 1 << 10,
   /**
    * The number of new items that are encoded into the first block, before the size of their JSON is
    * known.
@@ -50,7 +52,10 @@ interface Block {
 
 /** The JSON of an empty container, or "" for a single value. */
 type Brackets = "[]" | "{}" | "";
-type Sequence = { kind: "sequence"; size: number; brackets: Brackets; blocks: Block[] };
+/** `blockSize` is the bytes of JSON that a new or joined block should not exceed. */
+type Sequence = { kind: "sequence"; size: number; brackets: Brackets; blocks: Block[]; blockSize: number };
+/** The number of items in the first of several new blocks, and the bytes of JSON that each should not exceed. */
+type Sizing = { firstItems: number; blockSize: number };
 /**
  * Maps each field of an object to the layout of its value, and to the offset of that value within
  * the object's JSON.
@@ -109,7 +114,7 @@ class Writer {
     }
     const size = this.#size - start;
     if (size < limits.minSize) return { kind: "small", size };
-    return layout ?? { kind: "sequence", size, brackets: "", blocks: [untracked(size)] };
+    return layout ?? { kind: "sequence", size, brackets: "", blocks: [untracked(size)], blockSize: limits.blockSize };
   }
 
   #record(members: unknown[], old: Fields | undefined, oldStart: number, depth: number): Layout {
@@ -129,27 +134,33 @@ class Writer {
     const start = this.#size;
     const blocks: Block[] = [];
     const known = old?.brackets === brackets ? placed(old, oldStart).filter(([, block]) => block.snapshot) : [];
+    const found = unchanged(members, known, stride(brackets));
+    const { firstItems, blockSize } = limits;
+    const sizing = { firstItems, blockSize: old ? nextBlockSize(old, found) : blockSize };
+    if (old && sizing.blockSize < blockSize) {
+      sizing.firstItems = Math.ceil(((members.length / stride(brackets)) * sizing.blockSize) / old.size);
+    }
     this.#text(brackets.charAt(0));
     let done = 0;
-    for (const [index, offset, block] of unchanged(members, known, stride(brackets))) {
-      this.#blocks(brackets, members, done, index, blocks);
+    for (const [index, offset, block] of found) {
+      this.#blocks(brackets, members, done, index, blocks, sizing);
       this.#copy(offset, block.size, blocks.length > 0);
-      const joined = index === done && joinBlocks(blocks.at(-1), block);
+      const joined = index === done && joinBlocks(blocks.at(-1), block, sizing.blockSize);
       if (joined) blocks.pop();
       blocks.push(joined || block);
       done = index + block.count;
     }
-    this.#blocks(brackets, members, done, members.length, blocks);
+    this.#blocks(brackets, members, done, members.length, blocks, sizing);
     this.#text(brackets.charAt(1));
-    return { kind: "sequence", size: this.#size - start, brackets, blocks };
+    return { kind: "sequence", size: this.#size - start, brackets, blocks, blockSize: sizing.blockSize };
   }
 
   /**
    * Encodes the members in the range [from, to) in groups, and appends one block per group to
    * `blocks`. The JSON size of each block determines the number of items in the next.
    */
-  #blocks(brackets: Brackets, members: unknown[], from: number, to: number, blocks: Block[]): void {
-    for (let done = from, count = limits.firstItems; done < to;) {
+  #blocks(brackets: Brackets, members: unknown[], from: number, to: number, blocks: Block[], sizing: Sizing): void {
+    for (let done = from, count = sizing.firstItems; done < to;) {
       const length = Math.min(count * stride(brackets), to - done);
       const run = Array.from({ length }, (_, i) => members[done + i]);
       const container = brackets === "{}" ? objectOf(run) : run.map((item, i) => withKey(item, String(done + i)));
@@ -158,7 +169,7 @@ class Writer {
       this.#append(text.subarray(1, -1));
       blocks.push(blockOf(run, text.length - 2, false));
       done += length;
-      count = Math.max(Math.min(Math.floor((count * limits.blockSize) / text.length), 4 * count, maxItems), 1);
+      count = Math.max(Math.min(Math.floor((count * sizing.blockSize) / text.length), 4 * count, maxItems), 1);
     }
   }
 
@@ -282,11 +293,22 @@ function unchanged(members: unknown[], known: Placed[], step: number): [index: n
   return found;
 }
 
+/**
+ * Returns the block size for a sequence, given the result of `unchanged`. Smaller blocks help if changes in several
+ * places cost much of the sequence. Otherwise larger blocks are cheaper, because each block has a fixed cost.
+ */
+function nextBlockSize(old: Sequence, found: [index: number, ...Placed][]): number {
+  const lost = found.reduce((size, [, , block]) => size - block.size - 1, old.size);
+  if (found.length === 0 || lost < old.size / 32) return Math.min(2 * old.blockSize, limits.blockSize);
+  const isScattered = found.some(([index, , block], i) => index + block.count < (found[i + 1]?.[0] ?? 0));
+  return isScattered && lost > old.size / 4 ? Math.max(old.blockSize / 4, limits.minBlockSize) : old.blockSize;
+}
+
 /** Returns two adjacent blocks as one, or undefined if they must remain separate. */
-function joinBlocks(first: Block | undefined, second: Block): Block | undefined {
+function joinBlocks(first: Block | undefined, second: Block, blockSize: number): Block | undefined {
   if (!first?.snapshot || !second.snapshot || first.isDecoded !== second.isDecoded) return undefined;
   const size = first.size + 1 + second.size;
-  if (size > limits.blockSize) return undefined;
+  if (size > blockSize) return undefined;
   return { ...first, count: first.count + second.count, snapshot: first.snapshot.concat(second.snapshot), size };
 }
 
