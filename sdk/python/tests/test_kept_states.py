@@ -11,6 +11,7 @@ import contextlib
 import contextvars
 import dataclasses
 import enum
+import json
 import random
 import weakref
 from typing import Annotated, Any
@@ -253,6 +254,49 @@ def test_a_kept_state_equals_a_loaded_one(name):
                 assert data == codec.encode(state)[0]
 
 
+def rewritten(data, choices):
+    """Return a state as another worker, another build or a person might save it."""
+    state = json.loads(data)
+    lines = state["lines"]
+    at = choices.randrange(len(lines))
+    copy = json.loads(json.dumps(lines[at]))
+    edits = [
+        lambda: lines.append(copy),
+        lambda: lines.insert(0, copy),
+        lambda: lines.pop(0),
+        lambda: lines.pop(),
+        lambda: lines[at]["tags"].append([copy, copy]),
+        lambda: lines[at].update(text='é"],'),
+        lambda: state.update(extra=choices.choice([1, 12, "]", lines[:5]])),
+        lambda: lines.append({**copy, "unknown": 1}),
+        lambda: lines.append(dict(reversed(copy.items()))),
+        lambda: state.update(unknown=1),
+    ]
+    choices.choice(edits)()
+    separators = (",", ":") if choices.random() < 0.95 else (", ", ": ")
+    return json.dumps(state, separators=separators, ensure_ascii=choices.random() < 0.1).encode()
+
+
+@pytest.mark.usefixtures("small_blocks")
+@pytest.mark.parametrize("name", ["dict", "dataclass", "model", "private"])
+def test_a_followed_state_equals_a_loaded_one(name):
+    choices, cache, state = random.Random(chosen_seed()), SaveCache(), new_state(name, 60)
+    kind, followed = codec.kind_of(state), 0
+    for turn in range(100):
+        data = rewritten(save(cache, state, kind), choices)
+        del state
+        cache = cache.detach()
+        cache.follow(data)
+        cache.forget_shared()
+        state, loaded = cache.decode(data, kind), codec.decode(data, codec.JSON, kind)
+        assert describe(state) == describe(loaded), turn
+        assert cache.preview(state, kind) == codec.encode(loaded)[0], turn
+        if cache.has_encoded(data, kind):
+            followed += 1
+            assert json.loads(codec.encode(loaded)[0]) == json.loads(data), "a field is unknown"
+    assert followed > 30
+
+
 @pytest.fixture
 def decoded(monkeypatch):
     """The sizes of the blocks that have been decoded."""
@@ -485,7 +529,7 @@ def test_the_check_rejects_a_kept_state(agent, client):
 
 
 @pytest.mark.parametrize("items", [30, ITEMS])
-def test_a_worker_fetches_only_the_changes_of_other_writers(agent, client, items):
+def test_a_worker_fetches_only_the_changes_of_other_writers(agent, client, decoded, items):
     agent.save(new_state("dict", items))
     with serving(client, agent.name, appender("dict"), start={}):
         tell(agent)
@@ -494,8 +538,10 @@ def test_a_worker_fetches_only_the_changes_of_other_writers(agent, client, items
             state = agent.load()
             state["lines"].append({"text": "elsewhere"})
             agent.save(state)
+            decoded.clear()
             tell(agent)
     assert client.moved < 3 * SMALL
+    assert 0 < sum(decoded) < SMALL
     texts = [line["text"] for line in agent.load()["lines"][items:]]
     assert texts == ["hello", *["elsewhere", "hello"] * 3]
 

@@ -515,11 +515,17 @@ class DueRunner(Runner[S]):
             return await super()._read(own, version)
         kept = self._states.take(own.name)
         base = kept.held() if kept and kept.data else None
-        if not (kept and base and base.sha256 == version.sha256):
-            return await self._grant.fetch(lambda data, _: data, base)
-        own._cache = kept.cache or own._cache
-        own._at(own.head, own._seen or "", kept.data, version.schema, version.labels)
-        return kept.data
+        if kept and kept.cache:
+            own._cache = kept.cache
+        if base and base.sha256 == version.sha256:
+            own._at(own.head, own._seen or "", base.data, version.schema, version.labels)
+            return base.data
+
+        def follow(data: bytes, _: str) -> bytes:
+            own._cache.follow(data)
+            return data
+
+        return await self._grant.fetch(follow, base)
 
     def _decode_own(self, own: Owned, data: bytes) -> S:
         own._cache.forget_shared()  # an earlier step or the check may have kept a part

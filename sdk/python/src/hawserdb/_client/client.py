@@ -545,6 +545,9 @@ class Hawser:
         :meth:`Hawser.run`. A step that raises is logged, and retried after a delay that grows to a
         minute.
 
+        The call keeps up to 64 MiB of its agents' last states, and about as much of their decoded
+        objects. Each step still gets the state as a load would return it.
+
         Args:
             prefix: The first segments of the agents' names.
             step: The function that does one step. It gets a :class:`ServeTurn`, and is called on

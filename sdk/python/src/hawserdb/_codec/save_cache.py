@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from . import delta as _delta
 from . import layout as _layout
 from . import state as _state
+from .follow import follow
 from .plain import ENCODING_ERRORS
 
 MAX_STATE = 64 << 20  # bytes of the largest state that is cached
@@ -88,6 +89,12 @@ class SaveCache:
             kept._hashed = hashed
         self.clear()
         return kept
+
+    def follow(self, data: bytes) -> None:
+        """Treat another process's version as the last encoded state, if it is similar enough."""
+        last, self._encoded = self._encoded, None
+        if last and (layout := follow(last.layout, last.data, data, last.kind)):
+            self._encoded = _Encoded(data, layout, last.kind)
 
     def objects_size(self) -> int:
         """Return the approximate bytes that :meth:`forget_objects` would free."""

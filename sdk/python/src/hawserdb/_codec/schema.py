@@ -55,7 +55,7 @@ class StateSchema:
         """Migrate and validate the data of a version.
 
         Return the migrated data, the state that the check has seen, and its unknown fields.
-        ``decode_own`` decodes the data if this process has encoded it, so that no field is unknown.
+        ``decode_own`` decodes the data if it is known to have no unknown field.
 
         Raises:
             Invalid: The program's check rejects a state that this build fully understands.
