@@ -47,8 +47,19 @@ export function join(parts: Uint8Array[]): Bytes {
   return all;
 }
 
+/** Reports whether the concatenation of `parts` equals `whole`. It compares no part that is a view of its place in `whole`. */
+export function isJoined(parts: Uint8Array[], whole: Uint8Array): boolean {
+  let at = 0;
+  for (const part of parts) {
+    const isView = part.buffer === whole.buffer && part.byteOffset === whole.byteOffset + at;
+    if (!isView && !equal(part, whole.subarray(at, at + part.length))) return false;
+    at += part.length;
+  }
+  return at === whole.length;
+}
+
 const sync = builtin?.("node:crypto");
-const long = 1 << 20; // larger inputs are hashed on another thread
+const long = 4 << 20; // larger inputs are hashed on another thread, which costs a copy
 
 /** Returns the SHA-256. */
 export async function sha256(data: Bytes): Promise<Uint8Array> {

@@ -9,7 +9,7 @@
 // block that still matches its snapshot, and encodes the remaining items. The decoder rebuilds the
 // items from the snapshots. A layout refers to no object of a state, and never changes.
 
-import { type Bytes, join } from "../base/bytes.js";
+import { type Bytes, isJoined, join } from "../base/bytes.js";
 import type { Copy } from "./delta.js";
 import { fingerprint, hasToJson, isDate, isObject, matches, rebuild, type Snapshot, setField, takeSnapshot } from "./snapshot.js";
 import { parse, stringify } from "./state.js";
@@ -79,7 +79,8 @@ const decoder = new TextDecoder();
 export function encodeChanges(state: unknown, previous: Bytes, old?: Layout): { data: Bytes; layout: Layout; copies: Copy[] } {
   const writer = new Writer(previous);
   const layout = writer.write(state, "", old, 0, 0);
-  return { data: join(writer.parts), layout, copies: writer.copies };
+  const isUnchanged = layout.size === previous.length && isJoined(writer.parts, previous);
+  return { data: isUnchanged ? previous : join(writer.parts), layout, copies: writer.copies };
 }
 
 /** Collects the JSON of one state. */

@@ -367,8 +367,7 @@ export class Agent {
     }
     if (answer.status === 304) return undefined;
     const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
-    const deltaOf = answer.headers.get("Hawser-Content-Type");
-    const isDelta = base !== undefined && answer.headers.get("Content-Type") === deltaType && deltaOf !== null;
+    const isDelta = base !== undefined && answer.headers.get("Content-Type") === deltaType;
     const data = isDelta ? tryApply(base.data, answer.body) : answer.body;
     if (!data || digestHeader(await sha256(data)) !== answer.headers.get("Repr-Digest")) {
       if (isDelta) return this.#read(options, unless); // for a whole state, the node searches for an intact copy
@@ -382,7 +381,7 @@ export class Agent {
     else if (number === this.#head) this.known.record(number, this.#seen, schema, stored);
     // A program may load through this handle, and save through its claim.
     if (isNewest && this.#claim && this.#claim.head < number) this.#claim.setBase(number, this.#seen, undefined, schema, stored);
-    return { data, type: (isDelta ? deltaOf : answer.headers.get("Content-Type")) ?? "" };
+    return { data, type: answer.headers.get(isDelta ? "Hawser-Content-Type" : "Content-Type") ?? "" };
   }
 
   /** @internal Returns the size of the newest state, if it is known without a request. */
