@@ -116,7 +116,7 @@ func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsE
 // It is enough to keep the log busy while the next parts arrive. The proposer limits the parts in flight.
 const maxStaging = 4
 
-// stager stages the parts of one content, a few at a time. put, wait and close must be called from
+// stager stages the parts of one content, a few at a time. Its methods must be called from
 // one goroutine.
 type stager struct {
 	b      *Backend
@@ -177,6 +177,17 @@ func (s *stager) stagePart(ctx context.Context, index uint32, data []byte, onPro
 // wait returns when all parts are staged or one has failed.
 func (s *stager) wait() error {
 	s.running.Wait()
+	return context.Cause(s.ctx)
+}
+
+// waitProposed returns when all parts have left the proposer's queue, or one has failed. No part may follow.
+func (s *stager) waitProposed() error {
+	for range maxStaging {
+		select {
+		case s.slots <- struct{}{}:
+		case <-s.ctx.Done():
+		}
+	}
 	return context.Cause(s.ctx)
 }
 

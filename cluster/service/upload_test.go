@@ -306,12 +306,15 @@ func TestSaveParts_BrokenOffAndRepeated(t *testing.T) {
 	s, l := start(t)
 	state := noise(6*record.PartSize, 1)
 	m := inParts("a", state, 0)
-	err := s.SaveParts(&received{ctx: t.Context(), messages: m[:5], err: context.Canceled})
-	if !errors.Is(err, context.Canceled) {
-		t.Fatalf("got %v", err)
-	}
-	if n := staged(t, l); n != 1 {
-		t.Fatalf("%d uploads are staged, want the one that was broken off", n)
+	for attempt := range 2 { // the first attempt of a brief upload leaves no parts
+		m[0].GetSave().GetRequest().Attempt = uint32(attempt)
+		err := s.SaveParts(&received{ctx: t.Context(), messages: m[:5], err: context.Canceled})
+		if !errors.Is(err, context.Canceled) {
+			t.Fatalf("got %v", err)
+		}
+		if n := staged(t, l); n != attempt {
+			t.Fatalf("%d uploads are staged after attempt %d, want %d", n, attempt, attempt)
+		}
 	}
 	parts := 0
 	l.fail = func(_ int, c fsm.Command) (bool, error) {
@@ -320,7 +323,7 @@ func TestSaveParts_BrokenOffAndRepeated(t *testing.T) {
 		}
 		return false, nil
 	}
-	m[0].GetSave().GetRequest().Attempt = 1
+	m[0].GetSave().GetRequest().Attempt = 2
 	saved, err := saveParts(t, s, m)
 	if err != nil || saved.GetRepeated() || saved.GetVersion().GetNumber() != 1 {
 		t.Fatalf("got %v, %v", saved, err)

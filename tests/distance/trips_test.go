@@ -43,7 +43,7 @@ func TestLargeSaves(t *testing.T) {
 	atBothDistances(t, func(r *regions) {
 		clients := r.dialMany(16)
 		r.saveInLoops(clients, 100*kb, 10).check("100 KB from 16 clients", 50, 1.5)
-		r.saveInLoops(clients[:1], 200*kb, 3).check("200 KB", 50, 2.2)
+		r.saveInLoops(clients[:1], 200*kb, 3).check("200 KB", 50, 1.5)
 		r.saveInLoops(clients[:1], 1400*kb, 5).check("1.4 MB", 50, 3)
 		small := r.saveAtRandom(40, func() { r.saveInLoops(clients[:2], 2*mb, 5).check("2 MB from two clients", 50, 10) })
 		small.check("1 KB beside them", 50, 1.5)
