@@ -36,6 +36,7 @@
 // to 16 parts, which raft writes with shared syncs. The window holds the bytes that a majority commits in
 // the time of a few syncs, so it stays narrow if a disk or a link lacks bandwidth. Meanwhile other
 // entries do not wait for each other, but join the next sync. Beside them, parts use half of the window.
+// If no client has sent a small write for five seconds, the window may grow to 32 parts.
 //
 // # Distant majorities
 //

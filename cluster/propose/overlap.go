@@ -139,6 +139,7 @@ func (p *Proposer) mayProposePartLocked(now time.Time) bool {
 	}
 	limit := p.mu.sharing.parts()
 	switch {
+	case p.mu.sharing.isWide() && p.mu.sharing.isAlone(now): // the other commands can wait
 	case p.mu.normal.first != nil:
 		limit = max(limit/2, 1)
 	case p.mu.normalOut.entries > 0: // further saves are likely, and would wait behind the whole window

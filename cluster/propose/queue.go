@@ -25,6 +25,8 @@ type proposal struct {
 	// the begin of a transaction and a vote (see turns), and for an append to an output stream,
 	// whose writer then pauses.
 	isLast bool
+	// isSmallWrite is the result of the function with that name.
+	isSmallWrite bool
 	// agent is the agent that saves or votes, or zero. The pacer uses it to detect callers that
 	// submit again after each result.
 	agent hawser.AgentID

@@ -12,23 +12,32 @@ import (
 )
 
 // Claim: more parts share a sync if syncs are slow, but not if the disk lacks bandwidth. Saves then
-// join the next sync too. Method: in each round, the disk syncs twice and writes all parts in flight.
+// join the next sync too. The window is wider without recent saves. Method: in each round, the disk
+// syncs twice and writes all parts in flight.
 func TestSyncSharing_FollowsTheDisk(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
 		sync, perPart   time.Duration
+		isAlone         bool
 		want, wantSaves int
 	}{
-		"a fast disk":          {ms / 5, ms / 20, 2, 2},
-		"a cloud volume":       {5 * ms, ms, maxSharedParts, 4},
-		"too little bandwidth": {5 * ms, 30 * ms, 2, 2},
+		"a fast disk":            {ms / 5, ms / 20, true, 2, 2},
+		"a cloud volume":         {5 * ms, ms, false, maxSharedParts, 4},
+		"an idle cloud volume":   {5 * ms, ms, true, maxAloneParts, 4},
+		"too little bandwidth":   {5 * ms, 30 * ms, false, 2, 2},
+		"idle, and no bandwidth": {5 * ms, 70 * ms, true, 2, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, func(cfg *Config) { cfg.SyncLatency = func() time.Duration { return c.sync } })
 				defer r.Close()
 				r.lead(1)
-				for n := range 150 {
+				r.submit(t.Context(), save(99, 10))
+				r.apply(r.applies())
+				if c.isAlone {
+					time.Sleep(2 * quietTime)
+				}
+				for n := range 200 {
 					r.submit(t.Context(), part(n, record.PartSize))
 				}
 				for range 5 {

@@ -50,9 +50,11 @@ func testLargeSaves(t *testing.T) {
 			volumes := newCloudVolumes(t, 3)
 			save := start(t, volumes)
 			t.Log(measureSaves(t, volumes, save, 0, 1, time.Second))
-			for range *disksRounds {
-				t.Log(measureSaves(t, volumes, save, 8, 0, *disksTime))
-				t.Log(measureSaves(t, volumes, save, 8, 4, *disksTime))
+			time.Sleep(5 * time.Second) // a leader favors small saves for this long
+			for _, small := range []int{0, 4} {
+				for range *disksRounds {
+					t.Log(measureSaves(t, volumes, save, 8, small, *disksTime))
+				}
 			}
 		})
 	}
