@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,6 +200,29 @@ func TestRoute_HintsInCirclesAreBounded(t *testing.T) {
 		}
 		if visited := len(v.take()); visited < 3 || visited > 60 {
 			t.Errorf("%d attempts in 2s", visited)
+		}
+	})
+}
+
+// A stale list of transactions goes to any node, like other stale reads.
+func TestRoute_StaleTransactionsNeedNoLeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 3)
+		cluster.Lead(2)
+		a := c.Agent("a")
+		for range 2 { // the first call learns the leader, and the second connects to it
+			save(t, a)
+			synctest.Wait()
+		}
+		var v visits
+		cluster.SetFault(v.around(fakecluster.Answer(&hawserv1.ListTransactionsResponse{})))
+		for range 9 {
+			for _, err := range c.Txns(t.Context(), client.Stale()) {
+				t.Fatalf("the empty list yielded an item, with the error %v", err)
+			}
+		}
+		if nodes := v.take(); !slices.Contains(nodes, 0) {
+			t.Errorf("stale lists reached the nodes %v, want the follower 0 among them", nodes)
 		}
 	})
 }
