@@ -26,9 +26,9 @@ func Command(env *cmdutil.Env) *cli.Command {
 func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list the unfinished transactions of a namespace, or its transaction log",
-		Description: `A transaction is finished when it is decided, all participants have acknowledged the decision,
-and its deadline has passed. With --log, --since, --until, --agent or --diff, the command lists the
-decisions in the transaction log instead, oldest first.
+		Description: `A transaction that is decided in one write is finished at once. Any other is finished when it is
+decided, all participants have acknowledged the decision, and its deadline has passed. With --log, --since,
+--until, --agent or --diff, the command lists the decisions in the transaction log instead, oldest first.
 
 ` + DiffHelp + `
 
