@@ -312,6 +312,7 @@ func TestDependencies(t *testing.T) {
 		"", "/api/hawser/v1", "/client", "/client/internal/deflog", "/client/internal/diff", "/client/internal/payload", "/client/internal/roundtrip",
 		"/client/internal/harmless", "/client/internal/jsontype", "/client/internal/stepping", "/client/internal/transient", "/client/internal/watchdog",
 		"/client/internal/cpugate", "/client/internal/exact", "/client/internal/link", "/internal/async", "/internal/flowcontrol/retryafter",
+		"/client/internal/memo", "/client/internal/unknown",
 		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
 		"/internal/config", "/internal/config/contexts", "/internal/config/fileurl", "/internal/config/strictjson", "/internal/config/tlsutil",
 		"/internal/flowcontrol", "/internal/rpc/hosts", "/internal/rpc/mux", "/internal/rpc/pagetoken", "/internal/rpc/wire",
