@@ -31,6 +31,18 @@ function errorOf(call: () => unknown): string {
   assert.fail("the state was not rejected");
 }
 
+test("a result of JSON.rawJSON is saved as its text", (t) => {
+  override(t, limits, { minSize: 10 });
+  const cache = new SaveCache();
+  const raw = (JSON as unknown as { rawJSON(text: string): object }).rawJSON("1234567890123");
+  const items = Array.from({ length: 1000 }, (_, i) => `item ${i}`);
+  for (const total of [raw, { rawJSON: "1234567890123" }, raw]) {
+    const encoded = cache.encodeForSave({ items, total });
+    assert.deepEqual(encoded, encode({ items, total }));
+    cache.keep(encoded.data, false);
+  }
+});
+
 for (const isRun of [false, true]) {
   test(`random changes give the same results as without a cache, ${isRun ? "in a run" : "in saves"}`, async (t) => {
     override(t, limits, { minSize: 60, blockSize: 250, minBlockSize: 30, firstItems: 2, maxFields: 8 });

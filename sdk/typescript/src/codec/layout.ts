@@ -105,7 +105,8 @@ class Writer {
     if (old?.kind === "small" || hasToJson(value)) {
       this.#text(stringify(withKey(value, key), "state"));
     } else {
-      const fields = isObject(value) ? membersOf(value) : undefined;
+      // A result of JSON.rawJSON looks like an object with one field, but has another JSON.
+      const fields = isObject(value) && !Object.hasOwn(value, "rawJSON") ? membersOf(value) : undefined;
       const sequence = old?.kind === "sequence" ? old : undefined;
       if (fields && fields.length <= 2 * limits.maxFields && depth < maxDepth) {
         layout = this.#record(fields, old?.kind === "record" ? old.fields : undefined, oldStart, depth);
