@@ -18,6 +18,7 @@ from nat import Nat
 
 REQUEST_LINE = re.compile(rb"([A-Z]+) /v1/((?:queues|clock)/\w+|[\w.-]+)(\S*) HTTP/1.1\r\n")
 DELTA_PART = re.compile(rb'"delta": ?true')
+BALLOT = re.compile(rb'"type": ?"(yes|no|failed)"')
 
 
 def name_of(request: bytes) -> str:
@@ -26,6 +27,8 @@ def name_of(request: bytes) -> str:
     if not line:
         return ""
     name = f"{line[1].decode()} {line[2].decode()}"
+    if name == "POST votes" and BALLOT.search(request):
+        return name + "+ballot"
     return f"{name} at once" if re.search(rb"wait_ms=0\b", line[3]) else name
 
 
@@ -52,6 +55,8 @@ class Proxy(Nat):
     ) -> None:
         if is_request and DELTA_PART.search(data):
             self._interruption.has_seen_delta = True
+        if is_request and data.startswith(b"POST /v1/votes?"):  # its name depends on its body
+            data = _whole_request(data, client)
         if is_request and (name := name_of(data)):
             action = self._interruption.on_request(name, self.pause)
             if action == "watch":

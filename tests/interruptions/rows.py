@@ -61,6 +61,10 @@ PARTICIPATE = Requests("GET votes", "Participate")
 YES = Requests("PUT votes", "Save")
 NO = Requests("POST votes", "Vote")
 FAILURE = Requests("POST vote-failures", "ReportFailure")
+# The requests of a voting session: the first, the one that attaches, and the first with a vote.
+OPEN_SESSION = Requests("POST votes at once", "ExchangeVotes")
+ATTACH = Requests("POST votes")
+BALLOT = Requests("POST votes+ballot", "ExchangeVotes+ballot")
 
 
 def vote(request: Requests, peer: Callable[[Scene], None]) -> Program:
@@ -71,6 +75,12 @@ def served_vote(request: Requests, peer: Callable[[Scene], None]) -> Program:
     return Program(
         "served_vote", request, peer=peer, cue=request, waits=scenes.TTL, is_answered_at_once=True
     )
+
+
+def memory_vote(
+    request: Requests, peer: Callable[[Scene], None], function: str = "memory_vote"
+) -> Program:
+    return Program(function, request, peer=peer, cue=request, waits=scenes.EXPIRY)
 
 
 PROGRAMS = {
@@ -203,6 +213,14 @@ PROGRAMS = {
     "served_commit": served_vote(YES, scenes.commit),
     "served_abort": served_vote(YES, scenes.abort),
     "served_release": served_vote(Requests("DELETE leases", "EndLease"), scenes.commit),
+    "memory_open": memory_vote(OPEN_SESSION, scenes.commit),
+    "memory_attach": memory_vote(ATTACH, scenes.commit),
+    "memory_commit": memory_vote(BALLOT, scenes.commit),
+    "memory_abort": memory_vote(BALLOT, scenes.abort),
+    "memory_expire": memory_vote(BALLOT, scenes.expire),
+    "memory_refusal": memory_vote(BALLOT, scenes.abort_after_no),
+    "unclaimed_attach": memory_vote(ATTACH, scenes.commit, "unclaimed_vote"),
+    "unclaimed_commit": memory_vote(BALLOT, scenes.commit, "unclaimed_vote"),
     "acknowledge": Program(
         "vote",
         Requests("DELETE votes", "Acknowledge"),

@@ -22,5 +22,5 @@ def listed() -> list[tuple[str, str]]:
 def rule_of(request: str) -> str:
     """Return the rule of a request from the table of interruptions."""
     rules = dict(listed())
-    name = request.removesuffix(" at once").replace("HEAD ", "GET ")
+    name = request.removesuffix(" at once").removesuffix("+ballot").replace("HEAD ", "GET ")
     return rules.get(name + "/*") or rules[name]

@@ -37,7 +37,7 @@ const outage = () => Object.assign(new Error("the service is down"), { transient
 
 function runOnce(
   step: (turn: Turn<State>) => unknown,
-  options: Pick<RunOptions<State>, "prepare" | "storedVotes"> = {},
+  options: Pick<RunOptions<State>, "prepare"> & { storedVotes?: boolean } = {}, // the previous release lacks that option
 ): Promise<State> {
   const counted = async (turn: Turn<State>) => {
     count("step");
@@ -45,6 +45,30 @@ function runOnce(
     return done;
   };
   return db.run<State>("a", counted, { start: { n: 0 }, ttl, ...options });
+}
+
+function vote(storedVotes: boolean): Promise<State> {
+  return runOnce((turn) => turn.receive(), {
+    storedVotes,
+    prepare(state, request) {
+      const amount = request.json<number>();
+      if (amount < 0) throw new VoteNo("the amount is negative");
+      if (amount === 0) throw outage();
+      state.n += amount;
+    },
+  });
+}
+
+function serveVotes(storedVotes: boolean): Promise<void> {
+  const stop = new AbortController();
+  const step = async (turn: ServeTurn<State>) => {
+    await turn.receive();
+    count("step");
+    stop.abort();
+  };
+  const prepare: RunOptions<State>["prepare"] = ({ n }, request) => ({ n: n + request.json<number>() });
+  const options = { start: { n: 0 }, prepare, storedVotes, ttl, signal: stop.signal, grace: timeout };
+  return db.serve<State>("a", step, options);
 }
 
 /** Serves the prefix crew until a step returns true. */
@@ -144,16 +168,8 @@ const functions: Record<string, () => Promise<unknown>> = {
       turn.state.answer = answer.labels["hawser.in-reply-to"] === id && answer.json();
     }),
   withdraw_question: () => runOnce((turn) => (turn as Turn<State> & Asker).withdrawQuestion("p", question)),
-  vote: () =>
-    runOnce((turn) => turn.receive(), {
-      storedVotes: true,
-      prepare(state, request) {
-        const amount = request.json<number>();
-        if (amount < 0) throw new VoteNo("the amount is negative");
-        if (amount === 0) throw outage();
-        state.n += amount;
-      },
-    }),
+  vote: () => vote(true),
+  memory_vote: () => vote(false),
   serve: () =>
     serveUntil(async (turn) => {
       await turn.receive();
@@ -162,17 +178,8 @@ const functions: Record<string, () => Promise<unknown>> = {
       turn.send("b", "done"); // such a save has a header that older nodes must ignore
       return true;
     }),
-  served_vote() {
-    const stop = new AbortController();
-    const step = async (turn: ServeTurn<State>) => {
-      await turn.receive();
-      count("step");
-      stop.abort();
-    };
-    const prepare: RunOptions<State>["prepare"] = ({ n }, request) => ({ n: n + request.json<number>() });
-    const options = { start: { n: 0 }, prepare, storedVotes: true, ttl, signal: stop.signal, grace: timeout };
-    return db.serve<State>("a", step, options);
-  },
+  served_vote: () => serveVotes(true),
+  unclaimed_vote: () => serveVotes(false),
   crowd: () =>
     serveUntil(async (turn) => {
       await turn.receive();

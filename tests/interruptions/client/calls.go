@@ -61,6 +61,8 @@ var functions = map[string]func(*program, context.Context) (any, error){
 	"vote":              (*program).vote,
 	"serve":             (*program).serve,
 	"served_vote":       (*program).servedVote,
+	"memory_vote":       (*program).memoryVote,
+	"unclaimed_vote":    (*program).unclaimedVote,
 	"pool":              (*program).pool,
 }
 

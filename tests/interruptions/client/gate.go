@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"path"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -46,8 +47,12 @@ func (g gate) ask(ctx context.Context, words ...any) string {
 	return string(answer)
 }
 
-func (g gate) actionFor(ctx context.Context, method string, conn *grpc.ClientConn) string {
+func (g gate) actionFor(ctx context.Context, method string, req any, conn *grpc.ClientConn) string {
 	name := path.Base(method)
+	// The previous release, with which this program is also built, lacks the type of that request.
+	if name == "ExchangeVotes" && strings.Contains(fmt.Sprint(req), "BALLOT_KIND_") {
+		name += "+ballot"
+	}
 	if name == "Status" || name == "Check" { // the client's probes of its connections
 		return "pass"
 	}
@@ -80,7 +85,7 @@ func clone(m any) any { return proto.Clone(m.(proto.Message)) }
 func (g gate) unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
-	switch g.actionFor(ctx, method, conn) {
+	switch g.actionFor(ctx, method, req, conn) {
 	case "pass":
 		return invoke(ctx, method, req, reply, conn, opts...)
 	case "watch":
@@ -98,7 +103,7 @@ func (g gate) unary(
 func (g gate) stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	action := g.actionFor(ctx, method, conn)
+	action := g.actionFor(ctx, method, nil, conn)
 	switch action {
 	case "drop":
 		return nil, broken(opts)

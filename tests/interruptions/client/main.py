@@ -193,13 +193,17 @@ def withdraw_question():
     return run_once(lambda turn: turn.withdraw_question("p", QUESTION))
 
 
-# The rows name the requests of stored votes. A package without the option has no other votes.
+# A package without the option has only stored votes.
 STORED_VOTES = (
     {"stored_votes": True} if "stored_votes" in inspect.signature(Hawser.run).parameters else {}
 )
 
 
 def vote():
+    return memory_vote(**STORED_VOTES)
+
+
+def memory_vote(**options):
     def prepare(state, request):
         amount = request.json()
         if amount < 0:
@@ -208,7 +212,7 @@ def vote():
             raise ConnectionError("the bank is down")
         state["n"] += amount
 
-    return run_once(lambda turn: turn.receive(), prepare=prepare, **STORED_VOTES)
+    return run_once(lambda turn: turn.receive(), prepare=prepare, **options)
 
 
 def serve():
@@ -225,6 +229,10 @@ def serve():
 
 
 def served_vote():
+    unclaimed_vote(**STORED_VOTES)
+
+
+def unclaimed_vote(**options):
     stop = threading.Event()
 
     def step(turn):
@@ -235,9 +243,7 @@ def served_vote():
     def add(state, request):
         state["n"] += request.json()
 
-    db.serve(
-        "a", step, start={"n": 0}, prepare=add, ttl=TTL, stop=stop, grace=TIMEOUT, **STORED_VOTES
-    )
+    db.serve("a", step, start={"n": 0}, prepare=add, ttl=TTL, stop=stop, grace=TIMEOUT, **options)
 
 
 def crowd():

@@ -120,6 +120,10 @@ func (p *program) vote(ctx context.Context) (any, error) {
 	return p.runOnce(ctx, agent.Participant[state]{Prepare: prepare, Commit: commit}, receive)
 }
 
+func (p *program) memoryVote(ctx context.Context) (any, error) {
+	return p.runOnce(ctx, agent.Participant[state]{Prepare: prepare}, receive)
+}
+
 func prepare(_ context.Context, s *state, req client.TxnRequest) (*state, error) {
 	var amount int
 	if err := json.Unmarshal(req.Payload, &amount); err != nil {
@@ -157,11 +161,19 @@ func (p *program) serve(ctx context.Context) (any, error) {
 }
 
 func (p *program) servedVote(ctx context.Context) (any, error) {
+	rollback := func(context.Context, hawser.TxnID) error { return nil } // makes the agent store its votes
+	return p.serveVotes(ctx, agent.Participant[state]{Prepare: prepare, Rollback: rollback})
+}
+
+func (p *program) unclaimedVote(ctx context.Context) (any, error) {
+	return p.serveVotes(ctx, agent.Participant[state]{Prepare: prepare})
+}
+
+func (p *program) serveVotes(ctx context.Context, participant agent.Participant[state]) (any, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	service := agent.Service[state]{Prefix: "a", Config: p.stopping(stop)}
-	service.Config.Participant.Prepare = prepare
-	service.Config.Participant.Rollback = func(context.Context, hawser.TxnID) error { return nil } // the rows name the requests of stored votes
+	service.Config.Participant = participant
 	return true, agent.Serve(ctx, p.db, service, p.once(receive))
 }
 
