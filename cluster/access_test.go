@@ -205,6 +205,8 @@ func fill(m protoreflect.Message, depth int) {
 			m.Set(f, protoreflect.ValueOfString("default"))
 		case name == "prefix", name == "name" && f.Kind() == protoreflect.StringKind, name == "from", name == "agents" && f.Kind() == protoreflect.StringKind:
 			setString(m, f, "crew/a")
+		case f.FullName() == "hawser.v1.InboxNeed.agent":
+			setString(m, f, "crew/b")
 		case f.Kind() == protoreflect.MessageKind && f.IsList():
 			v := m.Mutable(f).List()
 			fill(v.AppendMutable().Message(), depth+1)

@@ -56,6 +56,7 @@ func (d *diary) edit(rng *rand.Rand) {
 
 // serveState serves the prefix "chat" until the test ends or stop is called.
 func serveState[S any](t testing.TB, c *client.Client, s agent.Service[S], step agent.Step[S]) (stop func()) {
+	t.Helper()
 	s.Prefix = "chat"
 	s.Config.Logger = slog.New(slog.DiscardHandler)
 	s.OnError = func(name string, err error) { t.Errorf("%s has failed: %v", name, err) }

@@ -67,7 +67,7 @@ func (r *runner[S]) runWithRetries(ctx, owned context.Context, claim *client.Cla
 		_, isSaved := errors.AsType[*StepError](err) // a StepError means that all earlier steps are saved
 		switch {
 		case r.served != nil && r.served.givenUpFor.Load() != nil:
-			return nil
+			return nil //nolint:nilerr // a step that was given up is no failure
 		case !r.isOutage(err):
 			return err
 		case owned.Err() != nil:

@@ -234,6 +234,7 @@ func testSmallNode(t *testing.T) {
 // saveAndLoad saves and loads versions of a state over HTTP until ctx ends, and also loads the agent "large".
 // It logs the number of responses with each status.
 func saveAndLoad(ctx context.Context, t *testing.T, address string, state []byte) {
+	t.Helper()
 	statuses := map[string]int{}
 	call := func(method, agent string, body io.Reader, size int) {
 		req, _ := http.NewRequestWithContext(ctx, method, "http://"+address+"/v1/state/"+agent, body)

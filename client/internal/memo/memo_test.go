@@ -282,8 +282,19 @@ func TestDecode_IrregularInput(t *testing.T) {
 	data := marshal(t, thread{Title: "a", Messages: e.messages(20)})
 	_, tree := checkDecode[thread](t, data, nil)
 	for _, edit := range [][2]string{
-		{`"Title":"a"`, `"Title":"a","New":1`}, {`"Title"`, `"title"`}, {`"Title"`, `"\u0054itle"`}, {`"Title":"a"`, `"Messages":[{"Score":1}]`},
-		{`"Text"`, `"New":1,"Text"`}, {`"a",`, `"a"`}, {`"a",`, `"a",,`}, {`"a"`, `"a"1`}, {`"a"`, `1`}, {`"a"`, ``}, {`":`, `"`}, {`[`, `[,`}, {`[`, `{`},
+		{`"Title":"a"`, `"Title":"a","New":1`},
+		{`"Title"`, `"title"`},
+		{`"Title"`, `"\u0054itle"`},
+		{`"Title":"a"`, `"Messages":[{"Score":1}]`},
+		{`"Text"`, `"New":1,"Text"`},
+		{`"a",`, `"a"`},
+		{`"a",`, `"a",,`},
+		{`"a"`, `"a"1`},
+		{`"a"`, `1`},
+		{`"a"`, ``},
+		{`":`, `"`},
+		{`[`, `[,`},
+		{`[`, `{`},
 		{`"Extra":`, `"Extra":` + strings.Repeat("[", 9998) + strings.Repeat("]", 9998) + `,"Extra":`},
 	} {
 		checkDecode[thread](t, bytes.Replace(data, []byte(edit[0]), []byte(edit[1]), 1), tree)
