@@ -214,7 +214,7 @@ func WaitingCommand(env *cmdutil.Env) *cli.Command {
                  hawser state rollback AGENT VERSION
                  if WHAT is empty, a step fails, and TEXT has its error:
                  fix the cause, and restart the program if it has ended
-   inbox         a served agent's step sends to the agent in WHAT, whose inbox is full:
+   inbox         a served step sends to WHAT, whose inbox is full:
                  get that agent running; the step then continues by itself
 
 A shortened TEXT ends with dots. Read the whole question before you answer it: in the console,
