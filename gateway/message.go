@@ -168,7 +168,10 @@ type receiveAnswer struct {
 
 // receive returns the messages in an inbox, and waits if it is empty.
 func (s *Server) receive(ctx context.Context, in *receiveRequest) (*receiveAnswer, error) {
-	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(in.id), After: in.After, Limit: uint32(min(cmp.Or(in.Limit, hawser.DefaultPage), hawser.DefaultPage)), Answers: in.Answers}
+	req := &hawserv1.InboxRequest{
+		Agent: wire.AgentToProto(in.id), After: in.After, Answers: in.Answers,
+		Limit: uint32(min(cmp.Or(in.Limit, hawser.DefaultPage), hawser.DefaultPage)),
+	}
 	found, err := poll(ctx, s, in.Wait, func(waiting context.Context) ([]*hawserv1.Message, error) { return s.inbox(ctx, waiting, req) })
 	return &receiveAnswer{jsonview.All(jsonview.All(found, wire.MessageFromProto), jsonview.OfMessage)}, err
 }
