@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
@@ -149,6 +150,7 @@ func TestServe_KeptStateEqualsLoadedState(t *testing.T) {
 				post(t, operator, name, "hello")
 			}
 			time.Sleep(time.Second)
+			synctest.Wait() // orders the worker's save before the next write to the retained state
 		}
 		stop()
 		if calls != turns {
