@@ -189,7 +189,7 @@ job_network() { # the three clients with dead connections, slow connections and 
 	bash tests/network/run.sh "$PYTHON_DIR"
 }
 
-job_interruptions() { # each call of the three clients through each interruption; MARKER=full selects the cells that CI omits (needs Node.js)
+job_interruptions() { # each call of the three clients through each interruption; MARKER=full selects the other two thirds of the cells (needs Node.js)
 	bash tests/interruptions/run.sh "$PYTHON_DIR" -m "${MARKER:-not full}"
 }
 

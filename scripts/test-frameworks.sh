@@ -6,8 +6,9 @@
 # from this tree. Python and JavaScript also check the errors of the model SDKs against tests/errors. The
 # frameworks are installed once into the folder $1.
 #
-# PART selects some of: adapters, server and sdk (Python; the last is the suite of LangGraph's SDK), javascript,
-# workflow (the runtime and the suite of the Workflow SDK), go. These parts run only if PART names them:
+# PART selects some of: lint (JavaScript's linter and type checker), adapters, server and sdk (Python; the last is the suite
+# of LangGraph's SDK), javascript, workflow (the runtime and the suite of the Workflow SDK), go.
+# These parts run only if PART names them:
 #   page, page-long   the LangGraph server's page in Chromium: the tests that javascript includes, and the others
 #   workflow-long     the slow tests with the runtime of the Workflow SDK
 #   workflow-next     the Workflow SDK in a build of Next.js
@@ -86,17 +87,25 @@ build_base() { # builds sdk/typescript, and puts the workspace's tools in PATH
 	tsc -p typescript
 }
 
-test_javascript() {
+in_javascript_packages() { # COMMAND: runs it in each package of the adapters and of their tests
 	local package
-	use_python
 	build_base
-	for package in typescript-langgraph typescript-sessions typescript-workflow typescript-ai-sdk typescript-mastra ../tests/errors; do
-		(enter "$package"; check_and_test)
+	for package in typescript-{langgraph,sessions,workflow,ai-sdk,mastra} ../tests/errors ../tests/langgraph-server/clients; do
+		(enter "$package"; "$1")
 	done
+}
+
+test_javascript() {
+	use_python
+	in_javascript_packages check_and_test
+	test_page
+}
+
+test_lint() {
+	in_javascript_packages check_package
 	(cd ../tests/workflow-sdk && biome check --error-on-warnings)
 	(cd ../tests/langgraph-server && biome check --error-on-warnings frontends starter)
-	(enter ../tests/langgraph-server/clients; check_and_test)
-	test_page
+	(cd python/page; install_locked; check_bundle; check_package)
 }
 
 in_page() { # COMMAND...: runs it in sdk/python/page, whose committed bundle needs the pinned releases even with NEWEST
@@ -104,16 +113,15 @@ in_page() { # COMMAND...: runs it in sdk/python/page, whose committed bundle nee
 	(cd python/page; install_locked; "$@")
 }
 
-check_page() {
+check_bundle() { # of the page in the current folder
 	node build.mjs "$built/page"
 	if ! diff -rq ../src/hawserdb/langgraph/server/_page "$built/page"; then
 		echo "the server's page differs from what sdk/python/page/src gives: run 'make generate NAME=page' and commit the result" >&2
 		exit 1
 	fi
-	check_and_test
 }
 
-test_page() { in_page check_page; }
+test_page() { in_page check_bundle; in_page check_and_test; }
 test_page-long() { in_page npm run test:long; }
 
 in_workflow_suite() { # FOLDER COMMAND...: builds typescript-workflow, and runs the command in that folder of tests/workflow-sdk
@@ -136,17 +144,21 @@ test_chats() {
 	(enter typescript-ai-sdk; tsc; with_plans node dist/test/generated.test.js)
 }
 
-check_and_test() { # the package in the current folder
-	local began=$SECONDS
+check_package() { # lints and compiles the package in the current folder, and checks its released API
 	npm run check
 	if [[ ${PWD##*/} == typescript-* ]]; then node ../typescript/dist/test/released.js; fi
+}
+
+check_and_test() { # the package in the current folder
+	local began=$SECONDS
+	check_package
 	npm test
 	echo "${PWD##*/} took $((SECONDS - began)) s"
 }
 
-for part in ${PART:-adapters server sdk javascript workflow go}; do
+for part in ${PART:-lint adapters server sdk javascript workflow go}; do
 	if ! declare -F "test_$part" >/dev/null; then
-		echo "PART must be adapters, server, sdk, javascript, workflow, go, page, page-long, workflow-long, workflow-next, workflows or chats" >&2
+		echo "PART must be lint, adapters, server, sdk, javascript, workflow, go, page, page-long, workflow-long, workflow-next, workflows or chats" >&2
 		exit 2
 	fi
 	"test_$part"

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Tests conversations in Chromium, against a real server. CI runs this file.
+// Tests conversations in Chromium, against a real server.
 
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";

@@ -3,7 +3,7 @@
 
 """The integration tests in the source distribution of langgraph-sdk.
 
-They have deadlines of 5 s, so CI runs them alone.
+They have deadlines of 5 s, so they run alone.
 """
 
 from __future__ import annotations
