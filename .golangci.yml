@@ -1,9 +1,6 @@
 # A short list of linters, all obeyed. `//nolint` needs a linter and a reason.
 version: "2"
 
-run:
-  build-tags: [jepsen]
-
 linters:
   default: none
   enable:
