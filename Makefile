@@ -29,9 +29,9 @@ PYTHON_DIR ?= $(CACHE)hawser-python
 LINT := $(TOOLS_DIR)/golangci-lint
 
 # Folders with a go.mod of their own: what they require reaches no user of the root module.
-# These compile the model SDKs, etcd and NATS, which takes minutes. Only `make full` does that.
-HEAVY_MODULES := client/internal/transient/sdktest examples/assistant tools/bench
-MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest $(HEAVY_MODULES)
+# These compile the model SDKs, Eino, an S3 server, etcd and NATS, which takes minutes. Only `make full` does that.
+HEAVY_MODULES := client/internal/transient/sdktest examples/assistant internal/backupstore/s3/servertest sdk/eino tools/bench
+MODULES := tools examples/postgres $(HEAVY_MODULES)
 
 export TEST_TIMEOUT ?= 30m
 
@@ -87,7 +87,7 @@ jepsen: ## check the guarantees under faults, for DURATION (2m)
 
 lint_in = (set -x; cd $(1) && GOGC=300 $(LINT) run --allow-serial-runners --config '$(CURDIR)/.golangci.yml' $(2) ./...)
 
-# For HEAVY_MODULES, the suites sdk-errors, assistant and bench run the linters that need types.
+# For HEAVY_MODULES, the suites sdk-errors, assistant, s3, eino and bench run the linters that need types.
 lint: $(LINT) ## run golangci-lint, which includes go vet and the formatters
 	@for module in . $(filter-out $(HEAVY_MODULES),$(MODULES)); do $(call lint_in,$$module); done
 	@for module in $(HEAVY_MODULES); do $(call lint_in,$$module,--fast-only); done

@@ -19,11 +19,15 @@ compile_sdks_quickly() {
 	for owner in openai anthropics; do GOFLAGS+=" '-gcflags=github.com/$owner/...=-N -l -dwarf=false'"; done
 }
 
-test_with_sdks() { # FOLDER: tests and lints a module that imports the model SDKs
+test_module() { # FOLDER: tests and lints a module
 	make -s "$LINT"
-	compile_sdks_quickly
 	"$GO" -C "$1" test -count=1 -vet=off -timeout "$TEST_TIMEOUT" ./...
 	lint_module "$1"
+}
+
+test_with_sdks() { # FOLDER: the same for a module that imports the model SDKs
+	compile_sdks_quickly
+	test_module "$1"
 }
 
 # Go.
@@ -94,9 +98,16 @@ job_cross() { # hawser and the client's tests compile for macOS and Windows
 	done
 }
 
-job_tools() { # the programs in tools, and the S3 client against a server
+job_tools() { # the programs in tools
 	"$GO" -C tools test -vet=off ./...
-	"$GO" -C internal/backupstore/s3/servertest test -vet=off ./...
+}
+
+job_s3() { # the S3 client against a server, and that test's linters
+	test_module internal/backupstore/s3/servertest
+}
+
+job_eino() { # the adapter for Eino, and its linters
+	test_module sdk/eino
 }
 
 job_minio() { # the S3 client against the program MINIO, which micromamba installs by default
