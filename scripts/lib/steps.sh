@@ -25,23 +25,17 @@ steps() { # STEPS: runs them one after the other, also after a failure
 	for each; do run_step "$each"; done
 }
 
-lane() { # STEPS: the same in the background, beside the other lanes. $! is then the lane's pid.
+lane() { # STEPS: the same in the background, beside the other lanes.
 	planned+=("$@")
 	steps "$@" &
 	lanes[$!]=$1
 }
 
-await() { # PIDS: waits for those lanes, and records a failure for each lane whose shell has died
-	local pid
-	for pid; do
-		wait "$pid" || echo "== FAILED with code $?: the lane that begins with make ${lanes[pid]}" >>"$report/times"
-		unset 'lanes[pid]'
-	done
-}
-
 summary() { # waits for all lanes, prints the time of each step and the failures, and fails unless every step has passed
-	local log name
-	await "${!lanes[@]}"
+	local log name pid
+	for pid in "${!lanes[@]}"; do # a lane's shell may have died
+		wait "$pid" || echo "== FAILED with code $?: the lane that begins with make ${lanes[pid]}" >>"$report/times"
+	done
 	for name in "${planned[@]}"; do
 		grep -qxF -- "$name" "$report/finished" || echo "== FAILED without a result: make $name" >>"$report/times"
 	done
