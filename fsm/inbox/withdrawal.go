@@ -24,13 +24,9 @@ const (
 	askerRolledBack = "the asker was rolled back"
 )
 
-// These values are part of [table.Level11] and must not change.
-const (
-	// maxLineage limits the versions of one asker that are searched for rollbacks and for a finish.
-	maxLineage = 256
-	// labelLastSave is on a commit's version. It has the number of the newest version that no commit created.
-	labelLastSave = "hawser.last-save"
-)
+// maxLineage limits the versions of one asker that are searched for rollbacks and for a finish. It is part of
+// [table.Level11] and must not change.
+const maxLineage = 256
 
 // askers decides which questions of one namespace are withdrawn. It reads each asker once, so it is valid
 // only while no agent changes.
@@ -110,14 +106,14 @@ func (s *askers) withdrawal(m *messageRecord) (string, error) {
 // withdrawalOfBlocking is for a question that a step has sent from the given version. The question's id
 // is derived from the last save, so no step can wait for it once that has changed.
 func (s *askers) withdrawalOfBlocking(a *asker, version uint64) (string, error) {
-	switch now := lastSave(a.head); {
+	switch now := a.head.LastSave(); {
 	case now > version && a.head.HasFinished():
 		return askerFinished, nil
 	case now > version:
 		return askerGaveUp, nil
 	case now < version:
 		rec, err := s.Record(a.ID, version)
-		if err != nil || rec == nil || rec.State == hawser.VersionGone || lastSave(rec) == now {
+		if err != nil || rec == nil || rec.State == hawser.VersionGone || rec.LastSave() == now {
 			return "", err
 		}
 		return askerRolledBack, nil
@@ -180,20 +176,6 @@ func (s *askers) search(a *asker, version uint64) error {
 		}
 	}
 	return nil
-}
-
-// lastSave returns the version from which clients derive the ids of blocking questions.
-func lastSave(head *table.VersionRecord) uint64 {
-	if head.Resumes == 0 && head.Txn == "" {
-		return head.Number
-	}
-	if own, err := strconv.ParseUint(head.Labels[labelLastSave], 10, 64); err == nil && own < head.Number {
-		return own
-	}
-	if head.Resumes != 0 {
-		return head.Resumes
-	}
-	return head.Number
 }
 
 // show converts a message for a reader. It changes the labels of m.

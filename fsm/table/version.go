@@ -6,6 +6,7 @@ package table
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -63,6 +64,24 @@ const LabelArchive = "hawser.archive"
 // of one agent makes does not.
 func (c *VersionRecord) HasFinished() bool {
 	return c.Labels["hawser.finished"] != "" && (c.Origin.IsZero() || c.Resumes != 0)
+}
+
+// LabelLastSave holds [VersionRecord.LastSave] in a version that a commit has created.
+const LabelLastSave = "hawser.last-save"
+
+// LastSave returns the highest version number up to this version that no commit has created. Clients derive
+// the IDs of blocking questions from it. It is part of [Level11] and must not change.
+func (c *VersionRecord) LastSave() uint64 {
+	if c.Resumes == 0 && c.Txn == "" {
+		return c.Number
+	}
+	if number, err := strconv.ParseUint(c.Labels[LabelLastSave], 10, 64); err == nil && number < c.Number {
+		return number
+	}
+	if c.Resumes != 0 {
+		return c.Resumes
+	}
+	return c.Number
 }
 
 // MaxCuts limits the cuts of a namespace, and therefore of a version. It is frozen at [Level1].

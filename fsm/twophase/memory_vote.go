@@ -135,10 +135,6 @@ func (v *MemoryVote) saveAfter(a *table.Agent, head *table.VersionRecord) *histo
 	}
 }
 
-// labelLastSave holds the agent's highest version number that no transaction has created. Clients derive
-// the IDs of questions from it.
-const labelLastSave = "hawser.last-save"
-
 // schedulingLabels lists the labels that determine an agent's next step, which a commit keeps. It is part of
 // [table.Level11] and must not change.
 var schedulingLabels = [...]string{
@@ -149,26 +145,13 @@ var schedulingLabels = [...]string{
 // labelsAfter returns the labels of the version that a commit creates after head, which may be nil.
 func labelsAfter(a *table.Agent, head *table.VersionRecord) map[string]string {
 	if head == nil {
-		return map[string]string{labelLastSave: strconv.FormatUint(a.Head, 10)}
+		return map[string]string{table.LabelLastSave: strconv.FormatUint(a.Head, 10)}
 	}
-	labels := map[string]string{labelLastSave: strconv.FormatUint(lastSaveAt(head), 10)}
+	labels := map[string]string{table.LabelLastSave: strconv.FormatUint(head.LastSave(), 10)}
 	for _, key := range schedulingLabels {
 		if value, ok := head.Labels[key]; ok {
 			labels[key] = value
 		}
 	}
 	return labels
-}
-
-func lastSaveAt(v *table.VersionRecord) uint64 {
-	if v.Resumes == 0 && v.Txn == "" {
-		return v.Number
-	}
-	if number, err := strconv.ParseUint(v.Labels[labelLastSave], 10, 64); err == nil && number < v.Number {
-		return number
-	}
-	if v.Resumes != 0 {
-		return v.Resumes
-	}
-	return v.Number
 }
