@@ -87,6 +87,7 @@ class RunState(Result, total=False):
     keywords: Mapping[str, object]  # the workflow's keyword arguments as JSON
     keywords_types: object  # the Python types that are needed to restore the keyword arguments
     binds: bool  # no decorator changes the arguments, so they must fit the function's signature
+    nests_threads: bool  # the operations of a step's threads are recorded inside that step
     code: str  # the digest of the workflow's source file, in runs of format 1
 
     # Fields of a workflow with a concurrency limit or a rate limit.

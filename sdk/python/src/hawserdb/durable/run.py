@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import datetime
 import inspect
@@ -26,12 +27,13 @@ from .._engine.operation import AgentStep, Deadline, Kind
 from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
 from ._asyncio.async_steps import AsyncStep, StepScheduler
+from ._asyncio.branching import active_run
 from ._asyncio.shared_loop import timeout_around_caller
 from ._concurrency.tasks import branch_of_caller
 from ._driver import announce, contract, stream
 from ._driver.callee import Callee
 from ._driver.children import ChildCall, ChildStart, ChildWait
-from ._driver.execution import Execution, previous
+from ._driver.execution import Execution, previous, setting
 from ._driver.policy import PAUSE, Policy
 from ._driver.steps import Step, StepCall, flatten
 from ._journal.journal import result_of
@@ -152,16 +154,24 @@ class Run:
         return self._perform(_adapter_step(key, call, args, policy))
 
     def _perform(self, call: StepCall) -> Any:
-        step = Step(self._execution, call)
-        try:
-            if _complete(step.admit()):
-                _complete(step.work())
-        finally:
-            step.leave()
-        return step.outcome()
+        with self._as_active():
+            step = Step(self._execution, call)
+            try:
+                if _complete(step.admit()):
+                    _complete(step.work())
+            finally:
+                step.leave()
+            return step.outcome()
 
     async def _perform_async(self, call: StepCall) -> Any:
-        return await AsyncStep(self._scheduler(), call).perform()
+        with self._as_active():
+            return await AsyncStep(self._scheduler(), call).perform()
+
+    def _as_active(self) -> contextlib.AbstractContextManager[None]:
+        """Give a thread the context of this run, so that it passes its step on to other code."""
+        if active_run.get() or not self._execution.nests_threads:
+            return contextlib.nullcontext()
+        return setting(active_run, self)
 
     def _scheduler(self) -> StepScheduler:
         loop = asyncio.get_running_loop()

@@ -262,6 +262,7 @@ class WorkflowFunction(Callee[P, R]):
             "format": LAYOUT,
             "workflow": self._tagged_name,
             "started_at": agent._db._clock(),
+            "nests_threads": True,
         }
         if trace:
             state["trace"] = trace

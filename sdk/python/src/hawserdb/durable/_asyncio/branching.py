@@ -28,7 +28,7 @@ from ..._store.step import current_scope, in_scope
 from .._concurrency.tasks import branch_of_caller
 from .._driver import contract
 from .._driver.branch_labels import BranchLabels, task_or_thread
-from .._driver.execution import Attempt, Execution, inside, setting
+from .._driver.execution import Attempt, Execution, attempt_for_thread, inside, setting
 from .._driver.inputs import arguments_of, arguments_of_call
 from . import timed_waits, timeouts
 from .completions import SortedTasks, Sorter
@@ -357,7 +357,7 @@ def _wrap_submit() -> None:
         context = context_of_run()
         if not context or has_own_interpreters(pool):
             return submit(pool, function, *args, **kwargs)
-        parent, scope = _parent_in(context), current_scope()
+        parent, scope, attempt = _parent_in(context), current_scope(), attempt_for_thread(context)
         label = parent.begin(*_unwrap_call(function, (*args, kwargs))) if parent else ""
 
         def call_in_run() -> Any:
@@ -365,7 +365,7 @@ def _wrap_submit() -> None:
             labels: Any = parent.labels.by_caller if parent else {}
             labels[thread] = label
             try:
-                with setting(_submitted_by, context), in_scope(scope):
+                with setting(_submitted_by, context), setting(inside, attempt), in_scope(scope):
                     contract.note_resume()
                     return function(*args, **kwargs)
             except BaseException as error:

@@ -8,7 +8,7 @@ for another run while it handles an item that this run has put into a ``queue.Qu
 pool works for the code that has submitted it, and its future's callback for the code that has
 added the callback.
 
-Only decorated steps and transactions use this link. Libraries start threads too, and those must not
+Only steps and transactions use this link. Libraries start threads too, and those must not
 count as branches of a run.
 """
 
@@ -28,7 +28,7 @@ from typing import Any, NamedTuple, cast
 
 from ..._base.errors import Invalid
 from ..._store.step import Scope, current_scope, in_scope
-from .._driver.execution import Attempt, Execution, inside, setting
+from .._driver.execution import Attempt, Execution, attempt_for_thread, inside, setting
 from ..stopped import Stopped
 from .branching import active_run, context_of_run, has_own_interpreters
 
@@ -141,11 +141,19 @@ def _origin_of_caller() -> _Origin | None:
     return _Origin(context) if context else _origin.get()
 
 
+@contextlib.contextmanager
+def _working_for(origin: _Origin | None) -> Iterator[None]:
+    """Let the current thread work for ``origin`` in the block, inside the origin's step."""
+    attempt = attempt_for_thread(origin.context) if origin else None
+    with setting(_origin, origin), setting(inside, inside.get() or attempt):
+        yield
+
+
 def _bind(function: Callable[..., Any], origin: _Origin | None) -> Callable[..., Any]:
     outer = current_scope()
 
     def call_for_origin(*args: Any, **kwargs: Any) -> Any:
-        with setting(_origin, origin), in_scope(_scope_for(origin, outer)):
+        with _working_for(origin), in_scope(_scope_for(origin, outer)):
             return function(*args, **kwargs)
 
     return call_for_origin
@@ -182,6 +190,7 @@ def _wrap_start(thread_class: Any) -> None:
         def run_for_origin() -> None:
             vars(thread).pop("run", None)  # breaks the reference cycle
             _origin.set(origin)
+            inside.set(inside.get() or attempt_for_thread(origin.context))
             try:
                 with in_scope(current_scope() or scope):  # the thread may have a context
                     run()
@@ -230,7 +239,7 @@ def _wrap_callbacks(future_class: Any) -> None:
 
         def call_for_origin(done: Any) -> None:
             try:
-                with setting(_origin, origin):
+                with _working_for(origin):
                     fn(done)
             except Stopped:
                 if context_of_run():  # otherwise it would end the executor's thread
@@ -285,6 +294,8 @@ def _wrap_queue(queue_class: Any) -> None:
         sender = senders_of(fifo).popleft() if vars(fifo).get(_SENDERS) else None
         if origin := _origin.get():
             _origin.set(_Origin(origin.starter, sender, takes_items=True))
+            if sender and inside.get() is attempt_for_thread(origin.starter):
+                inside.set(None)  # the item is the workflow's
             if isinstance(scope := current_scope(), _ThreadScope):
                 scope.takes_items = True
         return get(fifo)

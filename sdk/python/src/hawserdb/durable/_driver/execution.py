@@ -157,6 +157,16 @@ It is None on the threads of a pool, because such a thread executes unrelated ca
 """
 
 
+def attempt_for_thread(context: contextvars.Context) -> Attempt | None:
+    """Return the value of ``inside`` for work that code in ``context`` passes to another thread.
+
+    A replay skips the threads of a finished step. If their records were outside of that step, the
+    threads of a later step would take them.
+    """
+    attempt = context.get(inside)
+    return attempt if attempt and attempt.execution.nests_threads else None
+
+
 @contextlib.contextmanager
 def setting(variable: contextvars.ContextVar[T], value: T) -> Iterator[None]:
     """Set a context variable for the duration of a block."""
@@ -213,6 +223,11 @@ class Execution:
     def now(self) -> float:
         """Return the monotonic time by which this run's attempts time out."""
         return now() - self.host.lag()
+
+    @property
+    def nests_threads(self) -> bool:
+        """Whether a thread's operations are recorded in the step for which the thread works."""
+        return self.journal.about.get("nests_threads", False)
 
     def scope(self) -> Scope:
         """Return the replay engine's state for the steps that the current code calls.

@@ -86,6 +86,7 @@ STABLE = (
     "format",
     "workflow",
     "started_at",
+    "nests_threads",
     "trace",
     "input",
     "input_types",
