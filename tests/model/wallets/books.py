@@ -8,7 +8,7 @@ All operations commute, so every serial order gives the same books.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -73,8 +73,8 @@ class Books:
     def open(self, name: str, state: State) -> None:
         self.accounts[name] = Account.of(state)
 
-    def book(self, job: Job) -> None:
-        """Run a job once."""
+    def book(self, job: Job, inherited: Container[str] = ()) -> None:
+        """Run a job once, without the payments in the effects that a fork has inherited."""
         own = self.accounts[job["by"]]
         own.done.append(job["id"])
         for op in walk(job["ops"]):
@@ -87,7 +87,7 @@ class Books:
                 self.accounts[op["to"]].done.append(op["id"])
                 if not op.get("withdraw"):
                     own.done.append(op["id"])
-            elif op["kind"] == "pay":
+            elif op["kind"] == "pay" and str(op["id"]) not in inherited:
                 for _ in range(op.get("copies", 1)):
                     self.commit(op.get("from", job["by"]), -op["amount"])
                     self.commit(op["to"], op["amount"])

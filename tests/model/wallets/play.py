@@ -184,6 +184,8 @@ class _Player:
             state = self._stage.hawser.agent(name).load()
             self._office.books.open(name, state)
             if state["open"]:
-                self._office.books.book({**state["open"], "by": name})
+                effects = json.loads(self._stage.node.cli("effect", "list", name, "-o", "json"))
+                inherited = {each["id"] for each in effects if each["state"] == "done"}
+                self._office.books.book({**state["open"], "by": name}, inherited)
             self._office.send(self._office.number({**job, "by": name}))
         self._start(name, job["by"])
