@@ -6,6 +6,7 @@
 import concurrent.futures
 import contextlib
 import multiprocessing.pool
+import queue
 import threading
 
 import pytest
@@ -110,3 +111,31 @@ def test_a_threads_step_is_not_repeated_with_the_enclosing_step(db, is_old):
     assert crash_and_continue(db, order) is None
     assert payments == [1]
     assert ("charge" if is_old else "pay / charge") in stored.load()["steps"]
+
+
+def test_a_shared_thread_leaves_the_step_that_started_it(db):
+    payments = []
+
+    @durable.workflow
+    def order(run):
+        jobs = queue.Queue()
+
+        def serve():
+            for job in iter(jobs.get, None):
+                job()
+                jobs.task_done()
+
+        def pay():
+            jobs.put(lambda: run.step("charge", payments.append, 1, once=True))
+            jobs.join()
+
+        thread = threading.Thread(target=serve)
+        run.step("start", thread.start)
+        run.step("pay", pay)
+        jobs.put(None)
+        thread.join()
+        return run.ask("Ship?")
+
+    assert advance(db, order, "a").questions
+    assert payments == [1]
+    assert "charge" in db.agent("runs/a").load()["steps"]

@@ -10,7 +10,6 @@ from .._engine.labels import UNNUMBERED
 from .._engine.operation import AgentCall, AgentStep
 from ..durable import AsyncRun, Run
 from ..durable._concurrency.tasks import branch_of_caller
-from ..durable._driver.execution import inside
 
 
 def begin_call(run: Run | AsyncRun, name: str, *, in_subtask: bool = False) -> AgentCall:
@@ -22,9 +21,8 @@ def begin_call(run: Run | AsyncRun, name: str, *, in_subtask: bool = False) -> A
     branch = execution.branch_of(is_side=execution.is_side(branch_of_caller()))
     if in_subtask and branch.label != UNNUMBERED:
         branch = execution.labels_of_caller().branch(branch.lineage[1])
-    attempt = inside.get()
-    outer = attempt.key if attempt and attempt.execution is execution else ""
-    return AgentCall(printable(name), branch, outer)
+    attempt = execution.attempt_of_caller()
+    return AgentCall(printable(name), branch, attempt.key if attempt else "")
 
 
 def step_of(call: AgentCall, name: str, key: str) -> AgentStep:

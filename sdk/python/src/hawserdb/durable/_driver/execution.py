@@ -229,14 +229,26 @@ class Execution:
         """Whether a thread's operations are recorded in the step for which the thread works."""
         return self.journal.about.get("nests_threads", False)
 
+    def attempt_of_caller(self) -> Attempt | None:
+        """Return the attempt of this run inside of which the current code runs, or None.
+
+        A thread without the run's context leaves its step when that step returns, because later
+        steps may share the thread.
+        """
+        attempt = inside.get()
+        if not attempt or attempt.execution is not self:
+            return None
+        has_returned = attempt not in self.attempts and not attempt.is_over
+        return None if has_returned and previous.get() is None else attempt
+
     def scope(self) -> Scope:
         """Return the replay engine's state for the steps that the current code calls.
 
         The workflow's function has one such Scope, and each attempt of a step has another Scope for
         the steps nested in it.
         """
-        attempt = inside.get()
-        if not attempt or attempt.execution is not self:
+        attempt = self.attempt_of_caller()
+        if not attempt:
             return self.replay.root
         if attempt.is_over:
             raise Stopped
@@ -253,13 +265,11 @@ class Execution:
 
         The main code is the function of the current step or, outside of steps, of the workflow.
         """
-        attempt = inside.get()
-        return branch != (attempt.branch if attempt and attempt.execution is self else self.branch)
+        return branch != (self.attempt_of_caller() or self).branch
 
     def labels_of_caller(self) -> BranchLabels:
         """Return the labels of the tasks and threads of the current step, or else the workflow."""
-        attempt = inside.get()
-        return attempt.labels if attempt and attempt.execution is self else self.labels
+        return (self.attempt_of_caller() or self).labels
 
     def branch_of(self, *, is_side: bool) -> Branch:
         """Describe the current task or thread for the replay engine."""
@@ -299,8 +309,7 @@ class Execution:
             ending.is_stopped = True
             ending.error = ending.error or error
         fire(self.closed)
-        attempt = inside.get()
-        if attempt and attempt.execution is self:
+        if attempt := self.attempt_of_caller():
             attempt.is_over = True
         raise Stopped
 

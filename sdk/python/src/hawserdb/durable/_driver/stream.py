@@ -17,7 +17,7 @@ from ..._tasks.scheduler import blocking
 from ..._tasks.waits import block
 from .._journal.claim import log
 from .._journal.journal import Journal
-from .execution import Attempt, Execution, inside, previous
+from .execution import Attempt, Execution, previous
 
 
 class RunStream:
@@ -102,15 +102,14 @@ def add(execution: Execution, value: Any) -> StreamWriter:
 
     Inside a step, the value becomes part of that step's output.
     """
-    attempt = inside.get()
-    if attempt and attempt.execution is execution:
-        return add_to(attempt, encode_chunk(attempt.halves.feed(value)))
     if previous.get() is None:
         raise Invalid(
             f"run {execution.id!r} cannot stream from this thread, "
             "because the thread belongs to no step; "
             "start its function with contextvars.copy_context().run"
         )
+    if attempt := execution.attempt_of_caller():
+        return add_to(attempt, encode_chunk(attempt.halves.feed(value)))
     data = encode_chunk(execution.output.halves.feed(value))
     execution.check()
     stream = stream_of(execution.journal)
