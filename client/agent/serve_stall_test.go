@@ -6,6 +6,7 @@ package agent_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -136,38 +137,60 @@ func TestServe_StalledTransactionIsTransient(t *testing.T) {
 	}
 }
 
-// Claim: an agent keeps its rate of commits although its queue is longer than the timeout.
+const rushVoteTime, rushDuration = 100 * time.Millisecond, 15 * time.Second
+
+// rush overloads the agent chat/a for rushDuration, and returns the commits of that time.
+func rush(t *testing.T, c *client.Client) int64 {
+	t.Helper()
+	const timeout, callers = 3 * time.Second, 80
+	end := time.Now().Add(rushDuration)
+	var commits atomic.Int64
+	var calls sync.WaitGroup
+	for range callers {
+		time.Sleep(timeout / callers)
+		calls.Go(func() {
+			for time.Now().Before(end) {
+				err := transactWithin(t.Context(), c, timeout, "chat/a")
+				if err == nil && time.Now().Before(end) {
+					commits.Add(1)
+				}
+				if err != nil && !agent.IsTransient(err) {
+					t.Errorf("got %v, want a transient error", err)
+				}
+			}
+		})
+	}
+	calls.Wait()
+	return commits.Load()
+}
+
+// Claim: an agent keeps its rate of commits although its queue is longer than the timeout. It also wastes few votes
+// after pauses, which make each waiting transaction reach the agent just before its deadline.
 func TestServe_RushKeepsTheRate(t *testing.T) {
-	const voteTime, timeout, duration = 100 * time.Millisecond, 3 * time.Second, 15 * time.Second
-	withSleepers(t, func(t *testing.T, c *client.Client, s agent.Service[tally]) {
-		s.Config.Participant.Prepare = func(_ context.Context, state *tally, _ client.TxnRequest) (*tally, error) {
-			time.Sleep(voteTime)
-			state.N++
-			return state, nil
-		}
-		serve(t, c, s, hear)
-		end := time.Now().Add(duration)
-		var commits atomic.Int64
-		var callers sync.WaitGroup
-		for range 80 {
-			time.Sleep(timeout / 80)
-			callers.Go(func() {
-				for time.Now().Before(end) {
-					err := transactWithin(t.Context(), c, timeout, "chat/a")
-					if err == nil && time.Now().Before(end) {
-						commits.Add(1)
+	for _, pause := range []time.Duration{0, time.Second} {
+		t.Run(fmt.Sprint("pause=", pause), func(t *testing.T) {
+			withSleepers(t, func(t *testing.T, c *client.Client, s agent.Service[tally]) {
+				const votesPerPause, pauses = 35, 3
+				var votes atomic.Int64
+				s.Config.Participant.Prepare = func(_ context.Context, state *tally, _ client.TxnRequest) (*tally, error) {
+					if n := votes.Add(1); n%votesPerPause == 0 && n <= votesPerPause*pauses {
+						time.Sleep(pause)
 					}
-					if err != nil && !agent.IsTransient(err) {
-						t.Errorf("got %v, want a transient error", err)
-					}
+					time.Sleep(rushVoteTime)
+					state.N++
+					return state, nil
+				}
+				serve(t, c, s, hear)
+				want := int64((rushDuration-pauses*pause)/rushVoteTime) * 8 / 10
+				if got := rush(t, c); got < want {
+					t.Errorf("got %d commits, want at least %d", got, want)
+				}
+				if state, _ := head(t, c, "chat/a"); int64(state.N) < votes.Load()*9/10 {
+					t.Errorf("%d of %d votes have committed, want 90 %%", state.N, votes.Load())
 				}
 			})
-		}
-		callers.Wait()
-		if got, want := commits.Load(), int64(duration/voteTime)*8/10; got < want {
-			t.Errorf("got %d commits, want at least %d", got, want)
-		}
-	})
+		})
+	}
 }
 
 // Claim: a timeout blames Prepare neither for a failing Commit nor for a missing worker.

@@ -29,6 +29,8 @@
 //   - A transaction that waits for an absent or late participant stands aside in its other lines. An agent keeps
 //     a vote for longer if that vote has taken long, so that two slow agents meet. After a second, no agent keeps
 //     a vote that waits for an absent participant, so that its steps continue.
+//   - A transaction gets no place in a line in which it would time out. If one times out nevertheless, the line
+//     drops those that are about to.
 //   - If a vote is dropped, the later votes of its chain are void, and are asked again.
 //
 // The votes of a manual transaction, and votes that do not fit into one command, are stored one by one. They

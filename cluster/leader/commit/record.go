@@ -135,6 +135,7 @@ func (s *scheduler) addRecorded(t *txn) {
 // decide passes a decision to the voters. It may be called again when an agent has acknowledged.
 func (s *scheduler) decide(t *txn, info *hawser.TxnInfo) {
 	isNew := !t.isDecided
+	hasTimedOut := info.State == hawser.TxnAborted && s.clusterTime >= t.deadline
 	t.isDecided = true
 	for i := range t.parts {
 		p, decided := &t.parts[i], &info.Participants[i]
@@ -143,6 +144,7 @@ func (s *scheduler) decide(t *txn, info *hawser.TxnInfo) {
 			continue
 		}
 		p.notBefore = s.now
+		isWasted := hasTimedOut && p.ask != nil && !p.isAside
 		switch a := p.ask; {
 		case a != nil && a.isCounted && info.State == hawser.TxnCommitted:
 			a.done = &hawserv1.VoteDone{Ask: a.number, Committed: true, Version: decided.Version}
@@ -153,6 +155,9 @@ func (s *scheduler) decide(t *txn, info *hawser.TxnInfo) {
 			p.line.needsReady = true
 		}
 		s.leaveLine(p)
+		if isWasted {
+			s.shedLate(p.line)
+		}
 	}
 }
 
