@@ -49,7 +49,7 @@ func (s *scheduler) shedLate(l *line) {
 	for _, p := range slices.Clone(l.parts[:max(len(l.parts)-1, 0)]) {
 		t := p.txn
 		left := time.Duration(t.deadline - s.clusterTime)
-		slack := min(slackVotes*l.prepareTime, (s.now.Sub(t.entered)+left)/slackShare)
+		slack := min(slackVotes*max(l.prepareTime, s.answerTime), (s.now.Sub(t.entered)+left)/slackShare)
 		if left > 0 && left < slack && len(t.proposals) == 0 && !t.storesVotes {
 			s.shed(t, p.index)
 		}
