@@ -108,7 +108,9 @@ func (f *flood) startWorker() {
 	f.t.Cleanup(f.killWorker)
 }
 
-func keepState(_ context.Context, state *tally, _ client.TxnRequest) (*tally, error) { return state, nil }
+func keepState(_ context.Context, state *tally, _ client.TxnRequest) (*tally, error) {
+	return state, nil
+}
 
 func (f *flood) step(ctx context.Context, turn *agent.Turn[tally]) error {
 	name := turn.Claim().Agent().ID().Name
