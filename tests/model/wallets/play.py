@@ -182,9 +182,11 @@ class _Player:
             name = f"fork-{next(self._numbers)}"
             self._stage.node.cli("agent", "fork", job["by"], name)
             state = self._stage.hawser.agent(name).load()
+            effects = json.loads(self._stage.node.cli("effect", "list", name, "-o", "json"))
+            if state["open"] and any(each["state"] == "open" for each in effects):
+                return  # whether the fork pays too depends on which agent finishes the effect first
             self._office.books.open(name, state)
             if state["open"]:
-                effects = json.loads(self._stage.node.cli("effect", "list", name, "-o", "json"))
                 inherited = {each["id"] for each in effects if each["state"] == "done"}
                 self._office.books.book({**state["open"], "by": name}, inherited)
             self._office.send(self._office.number({**job, "by": name}))
