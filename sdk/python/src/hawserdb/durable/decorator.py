@@ -245,12 +245,15 @@ def _unless_outside(
     if not context and executing and threading.current_thread() is not threading.main_thread():
         _warn_of_thread(name)
     attempt = context.get(inside) if context else None
-    if context and attempt and attempt.execution is cast("Run", context[active_run])._execution:
-        has_returned = attempt not in attempt.execution.attempts and not attempt.is_over
-        if has_returned:
-            # The step that started this task has already returned. Such a task, for example the
-            # background task of an HTTP client, belongs to no run.
-            return None
+    if (
+        context
+        and attempt
+        and attempt.execution is cast("Run", context[active_run])._execution
+        and attempt.has_returned
+    ):
+        # The step that started this task has already returned. Such a task, for example the
+        # background task of an HTTP client, belongs to no run.
+        return None
     return context
 
 

@@ -106,8 +106,7 @@ def context_of_step(name: str) -> Iterator[contextvars.Context | None]:
     if execution.pid != os.getpid():
         yield origin.context  # the caller reports the fork
     elif attempt:
-        has_returned = attempt not in execution.attempts and not attempt.is_over
-        yield None if has_returned else _unless_exited(origin, name)
+        yield None if attempt.has_returned else _unless_exited(origin, name)
     else:
         with execution.threads.step() as is_before_return:
             is_final = not is_before_return and not execution.ending.is_stopped

@@ -143,6 +143,11 @@ class Attempt:
         """Whether a timeout has ended the function, or its wait for one of its branches."""
         return self.has_timed_out or bool(self.labels.branch(MAIN).abandoned)
 
+    @property
+    def has_returned(self) -> bool:
+        """Whether the step's function has ended by itself, without a timeout or a stop."""
+        return self not in self.execution.attempts and not self.is_over
+
 
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar(
     "hawserdb attempt", default=None
@@ -230,7 +235,7 @@ class Execution:
         return self.journal.about.get("nests_threads", False)
 
     def attempt_of_caller(self) -> Attempt | None:
-        """Return the attempt of this run inside of which the current code runs, or None.
+        """Return the attempt of this run that encloses the current code, or None.
 
         A thread without the run's context leaves its step when that step returns, because later
         steps may share the thread.
@@ -238,8 +243,7 @@ class Execution:
         attempt = inside.get()
         if not attempt or attempt.execution is not self:
             return None
-        has_returned = attempt not in self.attempts and not attempt.is_over
-        return None if has_returned and previous.get() is None else attempt
+        return None if attempt.has_returned and previous.get() is None else attempt
 
     def scope(self) -> Scope:
         """Return the replay engine's state for the steps that the current code calls.
