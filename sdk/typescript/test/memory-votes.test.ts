@@ -254,9 +254,9 @@ test("a worker votes without a claim, and loads only the states that it has not 
   await hawser.agent(a).save({ ...start, credits: 0 }, { overwrite: true }); // a claim would have fenced this save
   assert.equal(await loadsFor(a, b), 1);
   override(t, keptLimits, { maxBytes: 0 });
-  await loadsFor(a);
+  await loadsFor(b, a); // the limit applies to b when the worker learns its next decision, which precedes the ask for a
   assert.equal(await loadsFor(b), 1);
-  assert.deepEqual(await creditsOf([a, b]), [2, 103]);
+  assert.deepEqual(await creditsOf([a, b]), [2, 104]);
 });
 
 test("an agent that has only received a message votes from the start state", async () => {
