@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -146,7 +147,7 @@ func TestVotes_WriteAfterAYes(t *testing.T) {
 		paid := make(chan error, 1)
 		go func() { paid <- m.pay(t.Context(), ada) }()
 		time.Sleep(500 * time.Millisecond)
-		m.must(client.SaveJSON(t.Context(), m.c.Agent(ada), purse{Credits: 1000}, client.ExpectVersion(1)))
+		m.must(client.SaveJSON(t.Context(), m.c.Agent(ada), purse{Credits: 1000}, client.ExpectVersion(aged.Version(1))))
 		m.must(nil, <-paid)
 		m.wantCredits(ada, 970)
 		m.wantCredits(shop, 130)
