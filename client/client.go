@@ -33,6 +33,9 @@ type Client struct {
 // much less time than a renewal's timeout.
 const contentBacklog = 16 << 20
 
+// maxRetryReports is the capacity of [shared.retryReports].
+const maxRetryReports = 4
+
 // shared is the state that a client shares with the clients that [Client.As] derives from it.
 type shared struct {
 	*conn
@@ -41,6 +44,8 @@ type shared struct {
 	// codecGate limits the large states that are encoded or decoded at once. contentGate does so for hashes,
 	// deltas and compression, which are much faster, and should not queue behind codecs.
 	codecGate, contentGate *cpugate.Gate
+	// retryReports has an element for each report of a retried step's error that is in flight.
+	retryReports chan struct{}
 
 	cache      *cache
 	keepAlive  *keepAlive
@@ -76,10 +81,11 @@ func Dial(cfg Config) (*Client, error) {
 	}
 	cfg.Token = "" // only the connections need the token, and printing a Client must not reveal it
 	c := &Client{cfg: cfg, shared: &shared{
-		conn:        conn,
-		cache:       newCache(cfg.MaxCachedBytes),
-		codecGate:   cpugate.New(0),
-		contentGate: cpugate.New(contentBacklog),
+		conn:         conn,
+		cache:        newCache(cfg.MaxCachedBytes),
+		codecGate:    cpugate.New(0),
+		contentGate:  cpugate.New(contentBacklog),
+		retryReports: make(chan struct{}, maxRetryReports),
 	}}
 	c.runnerCarrier = link.Carry(runnerLink{c.shared})
 	c.keepAlive, c.senders = newKeepAlive(c), newSenderPool(c)

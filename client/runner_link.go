@@ -57,6 +57,9 @@ func (l runnerLink) KeepTree(agent hawser.AgentID, tree *memo.Tree) {
 // CodecGate returns the gate for encoding and decoding states.
 func (l runnerLink) CodecGate() *cpugate.Gate { return l.shared.codecGate }
 
+// RetryReports returns the semaphore for reports of errors that are retried.
+func (l runnerLink) RetryReports() chan struct{} { return l.shared.retryReports }
+
 // OnceForBlockedVotes calls warn for the first question of the client that blocks an agent's votes.
 func (l runnerLink) OnceForBlockedVotes(warn func()) { l.shared.warnings.blockedVotes.Do(warn) }
 

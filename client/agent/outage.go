@@ -103,7 +103,7 @@ func (r *runner[S]) backoff(ctx, owned context.Context, claim *client.Claim, err
 	}
 	retryAt := time.Now().Add(max(backoffAfter(err, withJitter(r.pause)), transient.RetryAfter(err)))
 	if _, isStep := errors.AsType[*StepError](err); isStep && effect == nil && ctx.Err() == nil {
-		reportStepError(ctx, claim, err)
+		r.reportRetriedError(ctx, claim, err)
 	}
 	if async.Sleep(ctx, time.Until(retryAt)) && effect != nil {
 		r.awaitResolution(ctx, claim, effect)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/link"
 )
 
 // stepErrorTimeout limits the time by which the report of an error delays a retry or a release.
@@ -27,6 +28,18 @@ func reportStepError(ctx context.Context, claim *client.Claim, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepErrorTimeout)
 	defer cancel()
 	_ = claim.ReportStepError(ctx, err) // the caller also logs or returns err
+}
+
+// reportRetriedError reports an error whose step will be retried, unless the client has too many such reports in
+// flight. In a model's outage all agents fail, and their reports would crowd out the renewals of their claims.
+func (r *runner[S]) reportRetriedError(ctx context.Context, claim *client.Claim, err error) {
+	inFlight := link.Of(r.client).RetryReports()
+	select {
+	case inFlight <- struct{}{}:
+		defer func() { <-inFlight }()
+		reportStepError(ctx, claim, err)
+	default: // the next failure tries again
+	}
 }
 
 // reportFinalError reports an error that ends the run of an agent that is not served. An unknown effect is

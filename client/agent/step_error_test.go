@@ -6,6 +6,7 @@ package agent_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -13,7 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
@@ -99,6 +103,54 @@ func TestLastError_EndsWithASuccessfulStep(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Claim: a client sends few reports of retried errors at once, and still lists each of many failing agents.
+func TestLastError_OfManyAgents(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const agents, wantAtOnce = 40, 4
+		var mu sync.Mutex
+		var inFlight, most int
+		slowly := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if method == hawserv1.Health_ReportStepError_FullMethodName {
+				add := func(n int) {
+					mu.Lock()
+					defer mu.Unlock()
+					inFlight += n
+					most = max(most, inFlight)
+				}
+				add(1)
+				defer add(-1)
+				time.Sleep(100 * time.Millisecond)
+			}
+			return invoke(ctx, method, req, reply, cc, opts...)
+		}
+		c, err := simtest.Client(client.Config{
+			Endpoints:   []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)},
+			DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(slowly)},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		ctx, stop := context.WithCancel(t.Context())
+		var runners sync.WaitGroup
+		for i := range agents {
+			cfg := agent.Config[tally]{Name: fmt.Sprint("chat/", i), Logger: slog.New(slog.DiscardHandler), IsTransient: func(error) bool { return true }}
+			runners.Go(func() {
+				if err := agent.Run(ctx, c, cfg, func(context.Context, *agent.Turn[tally]) error { return errFrozen }); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(40 * time.Second)
+		listed := strings.Count(waitingText(t, c), frozenText)
+		stop()
+		runners.Wait()
+		if listed != agents || most != wantAtOnce {
+			t.Errorf("%d agents are listed after at most %d reports at once, want %d and %d", listed, most, agents, wantAtOnce)
+		}
+	})
 }
 
 // Claim: a save in the middle of a served step keeps the error.

@@ -11,6 +11,7 @@ from wait import until
 
 from hawserdb import Done, Hawser
 from hawserdb._tasks.calls import in_thread
+from hawserdb._workers import step_error
 
 pytestmark = pytest.mark.usefixtures("long_leases")
 
@@ -47,6 +48,40 @@ def test_run_reports_an_error_before_its_retry(hawser, agent) -> None:
     agent.save(0)
     hawser.run(agent.name, step, start=0, ttl=TTL)
     assert seen == ["", "ConnectionError: the bank is down"]
+
+
+def test_a_client_skips_retried_errors_while_its_reports_are_slow(
+    hawser, agent, monkeypatch
+) -> None:
+    reported, answered = [], threading.Event()
+
+    def report_slowly(own: Any, _: BaseException) -> None:
+        reported.append(own.name.removeprefix(f"{agent.name}/"))
+        answered.wait(120)
+
+    def fail_once(name: str, error: Exception) -> None:
+        outcomes = [Done, error]
+
+        def step(_: Any) -> None:
+            raise outcomes.pop()
+
+        hawser.agent(f"{agent.name}/{name}").save(0)
+        hawser.run(f"{agent.name}/{name}", step, start=0, ttl=TTL)
+
+    monkeypatch.setattr(step_error, "report_step_error", report_slowly)
+    slow = [in_thread(lambda name=name: fail_once(name, ConnectionError())) for name in "abcd"]
+    try:
+        until(lambda: len(reported) == len(slow))
+        fail_once("skipped", ConnectionError())
+        with pytest.raises(ValueError, match="frozen"):
+            fail_once("final", ValueError(FROZEN))
+    finally:
+        answered.set()
+        for run in slow:
+            run.result(120)
+    fail_once("later", ConnectionError())
+    assert sorted(reported) == [*"abcd", "later"]
+    assert last_error(hawser, f"{agent.name}/final") == f"ValueError: {SHOWN}"
 
 
 def test_serve_reports_an_error_until_a_step_succeeds(hawser, agent) -> None:

@@ -35,6 +35,38 @@ test("the error that ends run stays until a step succeeds", async () => {
   assert.equal(await lastError("payer"), undefined);
 });
 
+test("a client skips retried errors while its reports are slow", async (t) => {
+  const reported: string[] = [];
+  const answered = Promise.withResolvers<void>();
+  const call = hawser.call.bind(hawser);
+  t.mock.method(hawser, "call", async (...args: Parameters<typeof call>) => {
+    const [, path, options] = args;
+    if (path === "step-errors") {
+      const { agent } = JSON.parse(String(options?.body));
+      reported.push(agent);
+      if (agent.startsWith("slow")) await answered.promise;
+    }
+    return call(...args);
+  });
+  const failOnce = (name: string, error: Error) => {
+    const errors = [error];
+    return hawser.run(name, () => (errors.pop() ? Promise.reject(error) : done), { start: 0, ttl });
+  };
+  const outage = Object.assign(new Error("too many requests"), { status: 429 });
+  const names = ["slow-1", "slow-2", "slow-3", "slow-4"];
+  const slow = Promise.all(names.map((name) => failOnce(name, outage)));
+  try {
+    await until(() => reported.length === names.length);
+    await failOnce("skipped", outage);
+    await assert.rejects(failOnce("final", frozen), frozen);
+  } finally {
+    answered.resolve();
+    await slow;
+  }
+  await failOnce("later", outage);
+  assert.deepEqual(reported.toSorted(), ["final", "later", ...names]);
+});
+
 test("serve reports an error until a step succeeds", async () => {
   await hawser.agent("claim/1").send("pay", { create: true });
   const stop = new AbortController();

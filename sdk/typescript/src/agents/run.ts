@@ -25,7 +25,7 @@ import { Gate } from "../tasks/gate.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
-import { reportStepError } from "../workers/step-error.js";
+import { reportRetriedError, reportStepError } from "../workers/step-error.js";
 import { keepVoting } from "./claimed-votes.js";
 import { Conflicts, type StepSave } from "./conflicts.js";
 import { preparer, type TxnRequest } from "./prepare.js";
@@ -710,10 +710,12 @@ export class Runner<S> {
           else await this.betweenSteps(own, () => this.backOff(conflict, own));
           continue;
         }
-        // An effect with an unknown outcome is listed by itself.
-        if (!unknownEffect(error) && !this.options.signal?.aborted) await reportStepError(own.db, own.hold, error);
         const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
-        if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) {
+        const isFinal = !unknown && (!this.#isTransient(error) || this.#isCancelled(error));
+        const report = isFinal ? reportStepError : reportRetriedError;
+        // An effect with an unknown outcome is listed by itself.
+        if (!unknownEffect(error) && !this.options.signal?.aborted) await report(own.db, own.hold, error);
+        if (isFinal) {
           if (!this.options.signal?.aborted) this.history.commits.warnOfSkipped();
           throw error;
         }

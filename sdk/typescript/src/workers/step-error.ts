@@ -9,6 +9,9 @@ import type { Hold, LeaseConnection } from "../leases/lease.js";
 const maxText = 2048; // characters that are sent; the node keeps fewer
 const timeout = 2000; // max ms by which a report delays a retry or a release
 const maxCauses = 3;
+const maxRetryReports = 4; // reports of retried errors that a client has in flight
+
+const retryReports = new WeakMap<LeaseConnection, Set<Hold>>();
 
 /**
  * Records the last error of a claimed agent, without its secrets. It never throws: the caller also logs or
@@ -21,6 +24,18 @@ export async function reportStepError(db: LeaseConnection, hold: Hold, error: un
     const body = JSON.stringify({ agent: hold.name, fence: hold.fence, text });
     await db.call("POST", "step-errors", { body, timeout, retries: false });
   } catch {}
+}
+
+/**
+ * Reports an error whose step will be retried, unless too many such reports are in flight. In a model's outage all
+ * agents fail, and their reports would crowd out the renewals of their claims. The agent's next failure tries again.
+ */
+export async function reportRetriedError(db: LeaseConnection, hold: Hold, error: unknown): Promise<void> {
+  const inFlight = retryReports.get(db) ?? new Set();
+  if (inFlight.size >= maxRetryReports) return;
+  retryReports.set(db, inFlight.add(hold));
+  await reportStepError(db, hold, error);
+  inFlight.delete(hold);
 }
 
 /** Returns the text of a thrown value with its causes, because an error such as "fetch failed" explains nothing. */

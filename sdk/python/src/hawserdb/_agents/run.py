@@ -52,7 +52,7 @@ from .._tasks.waits import Flag, block, can_suspend, resolve
 from .._transport.interrupt import Interrupt
 from .._workers.health import HealthMonitor
 from .._workers.quarantine import check_quarantine
-from .._workers.step_error import report_step_error
+from .._workers.step_error import report_retried_error, report_step_error
 from .claim_votes import vote
 from .conflicts import Change, Conflicts
 from .overlap import Clash
@@ -746,16 +746,18 @@ class Runner(Generic[S]):
                 turn._has_failed = True
                 turn._stream.reset()
                 own.hold.progress(None)  # step_limit does not apply to the pause
-                if not unknown_effect(error):  # such an effect is listed by itself
-                    report_step_error(own, error)
-                unknown = unknown_effect(error) if self._wait_for_resolution else None
-                if unknown:
+                unknown = unknown_effect(error)  # such an effect is listed without a report
+                if unknown and self._wait_for_resolution:
                     await self._between_steps(
                         own, functools.partial(self._await_resolution, own, unknown)
                     )
                 elif self._transient(error):
+                    if not unknown:
+                        report_retried_error(own, error)
                     await self._between_steps(own, functools.partial(self._back_off, error, own))
                 else:
+                    if not unknown:
+                        report_step_error(own, error)
                     self._commits.warn_of_skipped()
                     raise
                 self._check(own)
