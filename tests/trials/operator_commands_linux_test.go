@@ -47,7 +47,7 @@ var chores = []chore{
 	{line: "state save NAME", refusal: "claim|owner"},
 	{line: "state save NAME --force", does: (*workingAgent).continuesFromInput, refusal: "another writer has saved"},
 	{line: "state save NAME --force --overwrite", does: (*workingAgent).continuesFromInput},
-	{line: "state rollback NAME EARLY", refusal: "--force"},
+	{line: "state rollback NAME EARLY", does: (*workingAgent).continuesFromEarlyIfServed, refusal: "--force"},
 	{line: "state rollback NAME EARLY --force", does: (*workingAgent).continuesFromEarly},
 	{line: "state rollback NAME EARLY --force --expect-version EARLY", refusal: "another writer has saved"},
 	{line: "state pin NAME EARLY", does: func(w *workingAgent) { w.want("the pin", w.version(w.early.Number).Pinned) }},

@@ -62,6 +62,14 @@ func (w *workingAgent) continuesFromInput() {
 
 func (w *workingAgent) continuesFromEarly() { w.continuesFrom(w.count(w.name, w.early.Number)) }
 
+// continuesFromEarlyIfServed checks a rollback without --force, which may succeed only between served steps.
+func (w *workingAgent) continuesFromEarlyIfServed() {
+	if !w.owner.isServed {
+		w.t.Error("the command succeeded, although a process owns the agent")
+	}
+	w.continuesFromEarly()
+}
+
 // continuesFrom requires that the command has saved the state n, and that the next step has used it.
 func (w *workingAgent) continuesFrom(n int) {
 	cmdtest.Await(w.t, "the agent has taken a step", func() bool { return w.count(w.name, 0) != n })

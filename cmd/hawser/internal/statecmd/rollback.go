@@ -83,7 +83,7 @@ func rollback(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmduti
 	run := func(step func(context.Context) (hawser.Version, error)) error {
 		return call(func(ctx context.Context) (err error) {
 			v, err = step(ctx)
-			return explainRollback(err)
+			return p.explain(err)
 		})
 	}
 	isDryRun := c.Bool(cmdutil.FlagDryRun)
@@ -256,10 +256,12 @@ func isIdleInQueue(ctx context.Context, conn *client.Client, info hawser.Agent) 
 	})
 }
 
-func explainRollback(err error) error {
+func (p *rollbackPlan) explain(err error) error {
 	switch {
 	case errors.Is(err, hawser.ErrFenced):
 		return cmdutil.WithHint(err, "--%s ends the claim: the next owner resumes from the old version", cmdutil.FlagForce)
+	case errors.Is(err, hawser.ErrConflict) && p.before.Fenced && !p.condition.Force: // a served agent may win every retry
+		return cmdutil.WithHint(err, "the agent has worked in the meantime; --%s also undoes that work", cmdutil.FlagForce)
 	case errors.Is(err, hawser.ErrConflict):
 		return cmdutil.WithHint(err, "another writer has saved in the meantime; check the new head before you retry")
 	}
