@@ -30,6 +30,10 @@ type Tags struct {
 // TagsName is the name of the workload [Tags].
 const TagsName = "tags"
 
+// tagsRollBackLevel is the feature level from which a rollback sets the tags of its version. Below it, as during
+// an upgrade, the agent keeps its tags.
+const tagsRollBackLevel = 11
+
 // TagQueries lists the queries that match the tags of [RandomTags].
 var TagQueries = [][]string{{"a"}, {"b"}, {"b", "a"}}
 
@@ -95,8 +99,15 @@ func changeTagged(ctx context.Context, conn *client.Client, op *history.Op, rng 
 		if parent, err = a.ShowVersion(ctx, head.Parent); err != nil {
 			return err
 		}
+		var status client.Status
+		if status, err = conn.Cluster().Status(ctx); err != nil {
+			return err
+		}
 		op.Reason, op.Agents = "rollback", parent.Tags
 		made, err = a.Rollback(ctx, head.Parent, expect)
+		if status.FeatureLevel < tagsRollBackLevel && slices.Equal(made.Tags, head.Tags) {
+			op.Agents = head.Tags // either result is right, because the level may have risen since
+		}
 	case 5:
 		op.Reason, op.Agents = "save without tags", head.Tags
 		made, err = a.Save(ctx, nil, expect)
