@@ -105,7 +105,7 @@ func (s *shop) orderInVain(ctx context.Context, order accountPair) error {
 	for {
 		err := s.callers.transfer(ctx, order, 1)
 		if ctx.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // the measurement has ended, which interrupts the order
 		}
 		if !errors.Is(err, hawser.ErrTxnAborted) {
 			return errors.Join(fmt.Errorf("%w: the order of an absent buyer was not aborted", errWrongResult), err)
