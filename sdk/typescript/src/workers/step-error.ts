@@ -5,13 +5,14 @@
 
 import { scrub } from "../base/scrub.js";
 import type { Hold, LeaseConnection } from "../leases/lease.js";
+import { Gate } from "../tasks/gate.js";
 
 const maxText = 2048; // characters that are sent; the node keeps fewer
 const timeout = 2000; // max ms by which a report delays a retry or a release
 const maxCauses = 3;
 const maxRetryReports = 4; // reports of retried errors that a client has in flight
 
-const retryReports = new WeakMap<LeaseConnection, Set<Hold>>();
+const retryReports = new WeakMap<LeaseConnection, Gate>();
 
 /**
  * Records the last error of a claimed agent, without its secrets. It never throws: the caller also logs or
@@ -31,11 +32,10 @@ export async function reportStepError(db: LeaseConnection, hold: Hold, error: un
  * agents fail, and their reports would crowd out the renewals of their claims. The agent's next failure tries again.
  */
 export async function reportRetriedError(db: LeaseConnection, hold: Hold, error: unknown): Promise<void> {
-  const inFlight = retryReports.get(db) ?? new Set();
-  if (inFlight.size >= maxRetryReports) return;
-  retryReports.set(db, inFlight.add(hold));
-  await reportStepError(db, hold, error);
-  inFlight.delete(hold);
+  const gate = retryReports.get(db) ?? new Gate(maxRetryReports);
+  retryReports.set(db, gate);
+  const leave = gate.tryEnter(1);
+  if (leave) await reportStepError(db, hold, error).finally(leave);
 }
 
 /** Returns the text of a thrown value with its causes, because an error such as "fetch failed" explains nothing. */
